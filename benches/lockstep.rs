@@ -207,6 +207,7 @@ fn events_a_second(script: &Script, home: Home, follower: Follower) -> f64 {
         form: OutputForm::Plain,
         snapshots: SnapshotOutput::Printed,
         on_finding: OnFinding::Continue,
+        has_golden_files: false,
         spawner: spawner(home, record.nodes()),
         interruption: Interruption::default(),
         out: Sink::new("nowhere", io::sink()),

@@ -26,7 +26,7 @@ mod library;
 
 pub use library::{Cluster, Options, Outcome, run};
 #[doc(inline)]
-pub use splitbrain_core::gap::{Gap, GapKind, Impact};
+pub use splitbrain_core::finding::{Code, Finding, GapKind, Severity};
 #[doc(inline)]
 pub use splitbrain_core::machine;
 #[doc(inline)]

@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::available_parallelism;
 
 use splitbrain_core::base::{NodeName, Verdict};
-use splitbrain_core::gap::{WarningPolicy, verdict_with};
+use splitbrain_core::finding::{VerdictPolicy, decide};
 use splitbrain_core::machine::{AnyMachine, Machine, Message as _, Setup};
 use splitbrain_explore::{
     FailingSchedule, FirstFailure, NOTHING_JUDGED, Plan, ScheduleCheck, ScheduleFault, Search, SearchSwitches,
@@ -251,7 +251,7 @@ impl Cluster {
             return Err(NOTHING_JUDGED.to_owned());
         }
         let lines: String = gaps.iter().map(|gap| format!("{gap}\n")).collect();
-        if verdict_with(Verdict::Passed, gaps.iter().map(|it| &it.gap), WarningPolicy::Allow) != Verdict::Passed {
+        if decide(gaps.iter().map(|it| &it.gap), None, VerdictPolicy::default()) != Verdict::Passed {
             return Err(format!("not every schedule could be decided\n{lines}"));
         }
         // As in `explore`, this bypasses the test harness.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use splitbrain_core::base::Verdict;
-use splitbrain_core::gap::{Gap, WarningPolicy, verdict_with};
+use splitbrain_core::finding::{Finding, VerdictPolicy, decide};
 use splitbrain_diagram::{Drawing, DrawingSource};
 
 /// The results of a run. Displayed, it is the transcript followed by all snapshots, so one golden covers everything.
@@ -23,14 +23,21 @@ pub struct Outcome {
     /// Warnings, failures, and the reason if the run stopped: the standard error of `master`.
     pub reported: String,
     /// What the run could not test, and its other warnings.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<Finding>,
     pub(super) source: DrawingSource,
 }
 
 impl Outcome {
     /// Turns a pass with warnings into a failure, as `master --deny-warnings` does.
     pub fn deny_warnings(self) -> Self {
-        Self { verdict: verdict_with(self.verdict, &self.gaps, WarningPolicy::Deny), ..self }
+        Self {
+            verdict: decide(
+                &self.gaps,
+                Some(self.verdict),
+                VerdictPolicy { denies_warnings: true, ..VerdictPolicy::default() },
+            ),
+            ..self
+        }
     }
 
     /// Returns if the run passed.

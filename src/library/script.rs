@@ -7,7 +7,7 @@ use splitbrain_commands::{
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
 use splitbrain_diagram::DrawingSource;
-use splitbrain_explore::{Finding, FirstFailure, SearchSwitches, ServerInvariant};
+use splitbrain_explore::{FirstFailure, ScheduleFailure, SearchSwitches, ServerInvariant};
 use splitbrain_orchestrator::{InMemory, Interruption};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source};
@@ -66,7 +66,7 @@ impl ScriptRun {
     pub fn outcome(self) -> Outcome {
         let broken = FirstFailure::default();
         let mut outcome = self.execute(&broken, None);
-        if let Some(Finding { text, .. }) = broken.take() {
+        if let Some(ScheduleFailure { text, .. }) = broken.take() {
             outcome.verdict = outcome.verdict.max(Verdict::Failed);
             outcome.reported = format!("failed: {text}\n{}", outcome.reported);
         }

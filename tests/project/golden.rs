@@ -11,7 +11,7 @@ use std::thread;
 
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::{Shard, Verdict, limits};
-use splitbrain_core::gap::WarningPolicy;
+use splitbrain_core::finding::VerdictPolicy;
 use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_golden::{HumanReporter, Mode, Reporters, SCRIPTS, SNAPSHOTS, ScriptSelection, Suite};
 use splitbrain_orchestrator::Interruption;
@@ -70,7 +70,7 @@ fn whole_suite() -> Suite {
         fails_fast: false,
         mode: Mode::Compare,
         is_reviewed: false,
-        warnings: WarningPolicy::Allow,
+        warnings: VerdictPolicy::default(),
         new_goldens: None,
         run_options: Vec::new(),
         step_limit_seconds: limits::STEP_WALL_SECONDS,

@@ -47,6 +47,7 @@ fn sent_message_metrics_match_the_run_totals() {
             form: OutputForm::Plain,
             snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::Continue,
+            has_golden_files: false,
             spawner: Box::new(InMemory),
             interruption: Interruption::default(),
             out: sink(),

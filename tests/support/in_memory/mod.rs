@@ -40,6 +40,7 @@ pub fn run(text: &str, setup: Setup<impl Spawner + 'static>, readers: Vec<Box<dy
         form,
         snapshots: SnapshotOutput::Printed,
         on_finding: OnFinding::Continue,
+        has_golden_files: false,
         spawner: Box::new(spawner),
         interruption: Interruption::default(),
         out: Sink::new("standard output", out.clone()),

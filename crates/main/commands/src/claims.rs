@@ -6,7 +6,7 @@
 //! starting point. The modules of `commands/expectations` check them.
 
 use splitbrain_core::base::{NodeName, counted};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding, GapKind};
 
 use splitbrain_core::store::Value;
 use splitbrain_core::trace::Death;
@@ -154,7 +154,7 @@ fn warn_of_empty_dumps<T>(experiment: &mut Experiment, dumps: &States<Vec<T>>, p
         return Ok(());
     }
     let message = format!("every server has shown an empty {part}; write first, or correct how the {part} is read");
-    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
+    experiment.report(Finding::new(Code::EmptyDumps, message))
 }
 
 /// Returns whether a claim holds now, or `None` if this cannot be determined. Stores and chains are compared by

@@ -90,6 +90,8 @@ pub struct CommandFacts<'c> {
     pub waits_for: Option<Span>,
     /// The fault that it injects, if a search must know of it.
     pub fault: Option<ScriptedFault>,
+    /// Whether it brings servers into a state, such as dead or running, and leaves those alone that are in it.
+    pub sets_state: bool,
     /// Whether it is no fault, although its command usually is.
     pub is_harmless: bool,
     /// The mark that it sets for a search.
@@ -113,6 +115,8 @@ pub struct CommandFacts<'c> {
     pub starts_no_server: bool,
     /// Whether it adds a check that `probe` repeats.
     pub adds_health_check: bool,
+    /// Whether it fails the run unless a command of the user exits with 0.
+    pub checks_exit_code: bool,
     /// Whether it types a line at programs.
     pub types_line: bool,
     /// Whether it runs a user's command or types a line, which may change keys.

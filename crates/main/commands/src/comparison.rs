@@ -8,7 +8,7 @@ mod object;
 mod table;
 
 use splitbrain_core::base::Verdict;
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script::Diagnostic;
 
@@ -31,7 +31,7 @@ pub struct ProtocolResult {
     /// How the run ended.
     pub verdict: Verdict,
     /// What the run could not test.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<Finding>,
     /// The statistics of the run. If it stopped early, they cover the time until then.
     pub figures: Figures,
 }

@@ -10,12 +10,20 @@ use splitbrain_script::Topic;
 
 use crate::command::Statement;
 use crate::explanation::FaultTarget;
-use crate::judge::CheckOutcome;
+use crate::judge::{CheckOutcome, LineRole};
 use crate::state::{Experiment, HeldExit, PendingWhen, WorkloadRun};
 use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 
 /// Executes a command, and warns of network faults that the command cleared before they had an effect.
 pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+    let outer = experiment.reports.is_optional;
+    experiment.reports.is_optional |= statement.is_optional;
+    let result = execute_command(experiment, statement);
+    experiment.reports.is_optional = outer;
+    result
+}
+
+fn execute_command(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let is_fault = is_fault(statement);
     if experiment.fault_periods.is_open && is_fault && !only_heals(statement) {
         experiment.node_commands.may_excuse_load = true;
@@ -42,6 +50,9 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
         experiment.sessions.note_fault();
     }
     experiment.has_other_writers |= facts.may_write_keys;
+    if let Some(evidence) = experiment.evidence.as_ref().filter(|_| facts.may_write_keys) {
+        experiment.judge.note_other_writer(evidence.position());
+    }
     if facts.types_line {
         experiment.differing_exec = None;
     }
@@ -73,10 +84,10 @@ pub fn execute(experiment: &mut Experiment, statement: &Statement) -> Result<(),
 /// Runs a command that injects a fault, and records its line for explanations.
 fn run_fault(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let earlier = experiment.explanations.edit_journal(|journal| journal.faults.counts());
-    let earlier_findings = experiment.judge.findings().len();
+    let earlier_findings = experiment.judge.failures().len();
     statement.action.run(experiment, statement)?;
     let Some(earlier) = earlier else { return Ok(()) };
-    let has_failed = experiment.judge.findings().len() > earlier_findings;
+    let has_failed = experiment.judge.failures().len() > earlier_findings;
     let command = (statement.place.line, statement.canonical());
     let now = EventHeader { event: experiment.cluster.next_event_number(), at: experiment.cluster.now() };
     experiment.explanations.edit_journal(|journal| {
@@ -86,6 +97,26 @@ fn run_fault(experiment: &mut Experiment, statement: &Statement) -> Result<(), R
         journal.faults.attribute(earlier, &command);
     });
     Ok(())
+}
+
+/// Returns whether a line can fail a run by what the system does. `stabilize` and `snapshot` do not count, because scripts
+/// that only print use them too.
+pub fn role_of_line(statement: &Statement) -> LineRole {
+    let is_check = |one: &Statement| {
+        let facts = one.action.facts();
+        one.command.is_check && facts.snapshot_name.is_none() || facts.checks_exit_code
+    };
+    let outlasts_line = |one: &Statement| {
+        let facts = one.action.facts();
+        facts.workload_time.is_some() || facts.starts_operation.is_some() || facts.takes_orders
+    };
+    if !statement.and_nested().any(is_check) {
+        LineRole::NoCheck
+    } else if statement.and_nested().any(outlasts_line) {
+        LineRole::LastingCheck
+    } else {
+        LineRole::Check
+    }
 }
 
 /// Returns whether a command changes servers, links or messages.
@@ -233,7 +264,7 @@ fn react(experiment: &mut Experiment) -> Result<bool, RunError> {
         return Ok(true);
     }
     let hints = experiment.hints.take_urgent(&experiment.cluster);
-    experiment.report_gaps(hints)?;
+    experiment.report_all(hints)?;
     experiment.follow_compared_outputs()?;
     let has_ended = experiment.node_commands.update(&mut experiment.cluster)?;
     let has_continued = experiment.continue_sessions()?;
@@ -261,7 +292,7 @@ fn continue_workload(experiment: &mut Experiment) -> Result<bool, RunError> {
         let command = run.command.clone();
         experiment.on_behalf_of(command, |experiment| {
             for wrong in wrong_answers {
-                experiment.report_problem(wrong)?;
+                experiment.report_wrong_response(wrong)?;
             }
             Ok(())
         })?;
@@ -333,7 +364,7 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.report_cluster_gaps()?;
     for failure in experiment.cluster.take_failed_assertions() {
         // A `!` is meant for the command's own failure, and must not hide a violation that happens meanwhile.
-        experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;
+        experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_failure(&failure))?;
     }
     for exit in experiment.cluster.take_exits() {
         handle_exit(experiment, exit)?;
@@ -362,7 +393,7 @@ fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunErr
         }
         Some(failure) => {
             experiment.note_failure();
-            experiment.report_finding(&failure)?;
+            experiment.report_failure(&failure)?;
         }
         None => {}
     }
@@ -377,7 +408,7 @@ fn report_disk_exit(experiment: &mut Experiment, node: NodeName, exit: DiskExit)
     let DiskExit { cause: FaultSource { line, effect }, how, stderr_line, .. } = exit;
     let warning = RunWarning::DiskExit(node, effect);
     if experiment.expects_failure_now() {
-        return experiment.fail_as_expected(|| warning.frozen());
+        return experiment.fail_as_expected(|| warning.finding());
     }
     // Only standard error shows the line number. Transcripts have none, so that a comment added to a script
     // does not change its golden file.
@@ -389,7 +420,7 @@ fn report_disk_exit(experiment: &mut Experiment, node: NodeName, exit: DiskExit)
 /// Reports the exits after typed lines that no `expect exit` has claimed.
 pub fn report_held_exits(experiment: &mut Experiment) -> Result<(), RunError> {
     for HeldExit { command, failure, .. } in std::mem::take(&mut experiment.held_exits) {
-        experiment.on_behalf_of(command, |experiment| experiment.report_finding(&failure))?;
+        experiment.on_behalf_of(command, |experiment| experiment.report_failure(&failure))?;
     }
     Ok(())
 }
@@ -491,8 +522,10 @@ fn run_triggered(experiment: &mut Experiment, pending: PendingWhen) -> Result<()
     // The command sees the names of its condition as they were at the `when` line.
     let latest_names = Rc::clone(&experiment.server_names);
     Rc::make_mut(&mut experiment.server_names).extend(names);
-    let result =
-        experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| execute(experiment, command));
+    let result = experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| {
+        experiment.reports.is_optional = when.is_optional;
+        execute(experiment, command)
+    });
     experiment.server_names = latest_names;
     result?;
     experiment.run_monitor()?;

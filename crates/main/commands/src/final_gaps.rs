@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use memchr::memmem;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::assertion::{ASSERTION_VARIABLES, ASSERTIONS_FILE};
 
 use crate::state::Experiment;
@@ -23,22 +23,22 @@ pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
     gaps.extend(disabled_assertions(experiment));
     gaps.extend(missed_upgrade(experiment));
     for gap in gaps {
-        experiment.report_gap(gap)?;
+        experiment.report(gap)?;
     }
     Ok(())
 }
 
-fn missed_upgrade(experiment: &Experiment) -> Option<Gap> {
+fn missed_upgrade(experiment: &Experiment) -> Option<Finding> {
     let line = experiment.unused_run.as_ref().filter(|run| run.is_followed_by_restart)?.line;
     let message = format!(
         "the program of `run` in line {line} never started, because `restart` keeps a server's program; to upgrade a \
          server, start it with `joinServer`"
     );
-    Some(Gap::warning(GapKind::NoEffect, message))
+    Some(Finding::new(Code::ProgramNeverStarted, message))
 }
 
 /// Returns a gap if a file on the command line of a server without a supervisor has assertions.
-fn disabled_assertions(experiment: &Experiment) -> Option<Gap> {
+fn disabled_assertions(experiment: &Experiment) -> Option<Finding> {
     let cluster = &experiment.cluster;
     let mut files = BTreeSet::new();
     for server in experiment.servers.iter().filter(|server| !cluster.capabilities(**server).supervisor) {
@@ -52,7 +52,7 @@ fn disabled_assertions(experiment: &Experiment) -> Option<Gap> {
         "the assertions in `{file}` were not checked, because it ran in real time, with a shim or in lockstep; run it \
          under the supervisor (`master help manual assertions`)"
     );
-    Some(Gap::warning(GapKind::UnreadableAssertion, message))
+    Some(Finding::new(Code::AssertionsNotRead, message))
 }
 
 fn has_assertions(path: &str, max_bytes: u64) -> bool {

@@ -1,4 +1,4 @@
-//! The verdict of a run, and all that it rests on: checks, findings, gaps, and failures that a fault has excused.
+//! All that the verdict of a run rests on: checks, findings, and failures that a fault has excused.
 //!
 //! Only a [`Judge`] holds these facts. Commands add to them through its methods, and cannot take a finding back.
 //!
@@ -6,8 +6,8 @@
 
 mod checks;
 mod excuses;
-mod findings;
-mod gap_list;
+mod failures;
+mod finding_list;
 mod responses;
 #[cfg(test)]
 mod tests;
@@ -15,24 +15,21 @@ mod unanswered;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause, Visibility};
+pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
 pub use excuses::{ActiveFaults, CheckScope, Excuse, FailedAttempts, LinkFilter};
-pub use findings::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding};
+pub use failures::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure};
+pub use finding_list::LineRole;
 pub use responses::ResponseCheck;
 pub use unanswered::UnansweredOperations;
 
-use splitbrain_checker::history::{Call, Moment};
+use splitbrain_checker::history::Moment;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::gap::{Gap, Impact, WarningPolicy, verdict_with};
+use splitbrain_core::finding::{Finding, VerdictPolicy, decide};
 
-use crate::judge::gap_list::GapList;
+use crate::judge::finding_list::FindingList;
 
-/// The owner of a run's verdict.
-///
-/// Invariants:
-/// 1. A run with a finding has failed, whatever its gaps.
-/// 2. A run with a gap on which a check rests has not passed.
+/// The findings of a run, and what its checks have covered.
 #[derive(Debug, Default)]
 pub struct Judge {
     counts: CheckCounts,
@@ -41,26 +38,22 @@ pub struct Judge {
     results: u64,
     /// How often a check has decided with evidence about the servers.
     judgments: u64,
-    /// How many lines and snapshots commands have printed. Golden files make each of them a check.
-    printed_outputs: u64,
     /// The names of the checks of `verify`, and of the workloads, that have held.
     passed_checks: BTreeSet<&'static str>,
     /// For each check that `verify all` has skipped, the first reason.
     omissions: BTreeMap<&'static str, String>,
     /// The position in the history up to which the responses to clients need no further check.
     responses_checked_until: Option<u64>,
-    relaxed_check: Option<ResponseCheck>,
-    /// A violation among the responses that no command has checked, in words.
-    forbidden_response: Option<String>,
-    findings: Vec<ScriptFinding>,
+    /// The position in the history at which a command or a typed line could first write what that does not show.
+    first_other_writer: Option<u64>,
+    failures: Vec<ScriptFailure>,
     expects_wrong_data: bool,
-    gaps: GapList,
+    /// The findings that are no failures.
+    others: FindingList,
     /// Whether the commands that run now are not the script's.
     ignores_gaps: bool,
     /// The lines of operations that were not answered in time although the script did not expect that.
     unanswered_lines: Vec<usize>,
-    /// The lines with a warning that the client of an operation had no server.
-    lines_without_server: BTreeSet<usize>,
     unacknowledged_workloads: u64,
     has_excused_load: bool,
     failures_excused_by_crash: u64,
@@ -71,16 +64,20 @@ pub struct Judge {
 }
 
 impl Judge {
-    /// Returns the worst verdict so far, if warnings are allowed.
-    pub fn verdict(&self) -> Verdict {
-        let of_checks = if self.findings.is_empty() { Verdict::Passed } else { Verdict::Failed };
-        verdict_with(of_checks, self.gaps(), WarningPolicy::Allow)
+    /// Returns all findings, the failures first.
+    pub fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.failures.iter().map(|failure| &failure.finding).chain(self.others.listed())
     }
 
-    /// Takes over the findings and gaps of an abandoned attempt, because the user has seen them.
+    /// Returns the verdict so far, under the default policy.
+    pub fn verdict(&self) -> Verdict {
+        decide(self.findings(), None, VerdictPolicy::default())
+    }
+
+    /// Takes over the findings of an abandoned attempt, because the user has seen them.
     pub fn restore_reported(&mut self, abandoned: Self) {
-        self.findings = abandoned.findings;
-        self.gaps = abandoned.gaps;
+        self.failures = abandoned.failures;
+        self.others = abandoned.others;
     }
 }
 
@@ -131,7 +128,7 @@ impl Judge {
     }
 
     pub fn note_printed_output(&mut self) {
-        self.printed_outputs += 1;
+        self.others.note_output();
     }
 
     /// Notes that a check of `verify`, or a workload, has held.
@@ -157,7 +154,7 @@ impl Judge {
     /// Returns why checks were skipped, apart from those that have failed in another way.
     pub fn omissions(&self) -> BTreeMap<&'static str, String> {
         let mut omissions = self.omissions.clone();
-        omissions.retain(|name, _| self.findings.iter().all(|finding| finding.check != *name));
+        omissions.retain(|name, _| self.failures.iter().all(|failure| failure.check != *name));
         omissions
     }
 
@@ -166,12 +163,7 @@ impl Judge {
         self.responses_checked_until = self.responses_checked_until.max(Some(position));
     }
 
-    /// Notes that the script asks for less than the servers promise, so that later responses need only that.
-    pub fn relax_responses(&mut self, check: ResponseCheck) {
-        self.relaxed_check = Some(check);
-    }
-
-    /// Notes that a workload has its own idea of right responses, or that the script already knows of a wrong one.
+    /// Notes that the script already knows of a wrong response.
     pub fn exempt_responses(&mut self) {
         self.note_checked_responses(u64::MAX);
     }
@@ -181,25 +173,25 @@ impl Judge {
         self.responses_checked_until.is_some_and(|checked| checked >= position)
     }
 
-    /// Checks the operations of a run that has ended, because no command has checked all of their responses.
-    pub fn check_responses(&mut self, operations: &[Call], promised: ResponseCheck) {
-        self.forbidden_response = self.relaxed_check.unwrap_or(promised).find_violation(operations);
+    /// Notes that the history may lack writes from this position on.
+    pub fn note_other_writer(&mut self, position: u64) {
+        self.first_other_writer.get_or_insert(position);
     }
 
-    /// Returns the violation that [`Self::check_responses`] has found. The user's options decide whether it is a failure.
-    pub fn forbidden_response(&self) -> Option<&str> {
-        self.forbidden_response.as_deref()
+    /// Returns the position up to which the history has all writes.
+    pub fn history_whole_until(&self) -> u64 {
+        self.first_other_writer.unwrap_or(u64::MAX)
     }
 }
 
-/// Findings and gaps.
+/// Findings.
 impl Judge {
-    pub fn add_finding(&mut self, finding: ScriptFinding) {
-        self.findings.push(finding);
+    pub fn add_failure(&mut self, failure: ScriptFailure) {
+        self.failures.push(failure);
     }
 
-    pub fn findings(&self) -> &[ScriptFinding] {
-        &self.findings
+    pub fn failures(&self) -> &[ScriptFailure] {
+        &self.failures
     }
 
     /// Notes that a check after `!` has shown that the servers lose or falsify data.
@@ -211,13 +203,29 @@ impl Judge {
         self.expects_wrong_data
     }
 
-    /// Takes a gap. Returns whether the user must be told now.
-    pub fn add_gap(&mut self, gap: &Gap) -> bool {
-        !self.ignores_gaps && self.gaps.add(gap)
+    /// Notes the next line that will run, so that a gap is known to matter when it is reported.
+    pub fn plan_line(&mut self, line: usize, role: LineRole) {
+        self.others.plan(line, role);
     }
 
-    pub fn gaps(&self) -> &[Gap] {
-        self.gaps.listed()
+    /// Notes that golden files check all output of the run.
+    pub fn expect_golden_files(&mut self) {
+        self.others.has_golden_files = true;
+    }
+
+    /// Returns a gap or a note with the severity that it has in this run.
+    pub fn weigh(&self, finding: Finding) -> Finding {
+        self.others.weigh(finding)
+    }
+
+    /// Takes a [weighed](Self::weigh) gap or note. Returns whether it is new.
+    pub fn add(&mut self, finding: &Finding) -> bool {
+        !self.ignores_gaps && self.others.add(finding)
+    }
+
+    /// Returns the findings that are no failures.
+    pub fn gaps_and_notes(&self) -> &[Finding] {
+        self.others.listed()
     }
 
     /// Drops gaps from now on, or takes them again. What `master` does after the script leaves no gap in the script.
@@ -225,19 +233,14 @@ impl Judge {
         self.ignores_gaps = ignores;
     }
 
-    /// Forgets all gaps but the first `count`.
+    /// Forgets all gaps and notes but the first `count`.
     pub fn truncate_gaps(&mut self, count: usize) {
-        self.gaps.truncate(count);
+        self.others.truncate(count);
     }
 
-    /// At the end of a command, takes the waiting gaps on which a check has come to rest.
-    pub fn take_checked_gaps(&mut self) -> Vec<Gap> {
-        self.gaps.take_checked(self.judgments + self.printed_outputs)
-    }
-
-    /// At the end of the run, takes the gaps that no check has followed. Assertions are checks that run all the time.
-    pub fn take_unchecked_gaps(&mut self, has_assertions: bool) -> Vec<Gap> {
-        self.gaps.take_pending(if has_assertions { Impact::Undecided } else { Impact::Warning })
+    /// Returns the warnings that have become undecided, because a check or output has followed that was not planned.
+    pub fn weigh_again(&mut self) -> Vec<Finding> {
+        self.others.weigh_again()
     }
 }
 
@@ -276,15 +279,6 @@ impl Judge {
     pub fn unanswered(&self, script_name: &str) -> Option<UnansweredOperations> {
         let first = format!("{script_name}:{}", self.unanswered_lines.iter().min()?);
         Some(UnansweredOperations { count: self.unanswered_lines.len() as u64, first })
-    }
-
-    /// Notes that this line warns of an operation whose client had no server.
-    pub fn note_missing_server(&mut self, line: usize) {
-        self.lines_without_server.insert(line);
-    }
-
-    pub fn lines_without_server(&self) -> &BTreeSet<usize> {
-        &self.lines_without_server
     }
 
     /// Notes that a workload is undecided only because no write was acknowledged.

@@ -38,7 +38,7 @@ pub fn note_missing_roles(experiment: &mut Experiment) {
     let reports_role = |server: &NodeName| experiment.cluster.reported_status(*server).role.is_some();
     let has_reports = has_had_leader(experiment) || experiment.servers.iter().any(reports_role);
     let is_silent = !experiment.settings.polls_leader() && !has_reports && !voters(experiment).is_empty();
-    experiment.election_wait.lacks_roles |= is_silent && experiment.judge.findings().is_empty();
+    experiment.election_wait.lacks_roles |= is_silent && experiment.judge.failures().is_empty();
 }
 
 /// Returns whether the first election is over.

@@ -69,7 +69,7 @@ pub use commands::stalls::ThreadMode;
 pub use comparison::{ComparedSystem, Comparison, ProtocolResult, check_comparable, protocols_to_compare};
 pub use execution::WaitEnd;
 pub use intercept_fault::InterceptFault;
-pub use judge::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding, UnansweredOperations};
+pub use judge::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure, UnansweredOperations};
 pub use output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
 pub use placeholders::ROUND_PLACEHOLDER;
 pub use reference::{

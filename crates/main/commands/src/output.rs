@@ -102,7 +102,7 @@ impl Warnings {
     }
 
     fn print_counts(&mut self) -> Result<(), SystemError> {
-        for (noun, log) in [("warning", &mut self.warnings), ("failure", &mut self.failures)] {
+        for (noun, log) in [("message", &mut self.warnings), ("failure", &mut self.failures)] {
             for (line, note) in log.take_notes(noun) {
                 self.sink.line(format_args!("note: {}:{line}: {note}", self.script))?;
             }
@@ -114,25 +114,18 @@ impl Warnings {
 impl Observer for Warnings {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
-            Event::Script(ScriptEvent::Warning {
-                line, display, details, explanation, is_undecided, is_note, ..
-            }) => {
-                let text = if details.is_empty() { (*display).to_owned() } else { format!("{display}; {details}") };
-                if self.warnings.add(*line, &self.source.borrow(), &text) {
-                    let label = if *is_note {
-                        "note"
-                    } else if *is_undecided {
-                        "undecided"
-                    } else {
-                        "warning"
-                    };
-                    self.sink.line(format_args!("{label}: {}:{line}: {text}{explanation}", self.script))?;
+            Event::Script(ScriptEvent::Warning { finding, details, explanation }) => {
+                let finding = (*finding).clone().with_details(details);
+                let line = finding.line.unwrap_or_default();
+                if self.warnings.add(line, &self.source.borrow(), &finding.to_string()) {
+                    self.sink.line(format_args!("{}{explanation}", finding.in_script(&self.script)))?;
                 }
             }
             Event::Script(ScriptEvent::Finding { line, text, abridged, .. }) => {
                 let is_new = self.failures.add(*line, &self.source.borrow(), text);
                 if is_new {
-                    self.sink.line(format_args!("failed: {}:{line}: {abridged}", self.script))?;
+                    let line = if *line == 0 { String::new() } else { format!(":{line}") };
+                    self.sink.line(format_args!("failed: {}{line}: {abridged}", self.script))?;
                 }
             }
             Event::Stopped { .. } | Event::End { .. } => self.print_counts()?,
@@ -142,7 +135,7 @@ impl Observer for Warnings {
     }
 }
 
-/// Prints explanations below the warnings and failures of a transcript that shares its terminal.
+/// Prints messages and explanations below the findings of a transcript that shares its terminal.
 pub struct TranscriptExplanations {
     pub out: Sink,
     pub err: Sink,
@@ -150,14 +143,14 @@ pub struct TranscriptExplanations {
 
 impl Observer for TranscriptExplanations {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
-        let lines: Vec<_> = match event {
-            Event::Script(ScriptEvent::Warning { explanation, .. }) => {
-                explanation.lines().skip(1).map(str::trim).collect()
+        let text = match event {
+            Event::Script(ScriptEvent::Warning { finding, details, explanation }) => {
+                format!("{}: {}{explanation}", finding.label(), (*finding).clone().with_details(details))
             }
-            Event::Script(ScriptEvent::Finding { explanation, .. }) => explanation.iter().map(String::as_str).collect(),
+            Event::Script(ScriptEvent::Finding { explanation, .. }) => explanation.join("\n"),
             _ => return Ok(()),
         };
-        for line in lines {
+        for line in text.lines().map(str::trim) {
             self.out.flush()?;
             self.err.line(format_args!("             {line}"))?;
         }

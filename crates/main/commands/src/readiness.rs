@@ -60,7 +60,7 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
         if experiment.cluster.readiness(node).is_none() {
             experiment.cluster.refuse_listeners()?;
             let silent = experiment.cluster.unready_nodes();
-            return experiment.report_finding(&CommandFailure::InitUnanswered(limit, silent));
+            return experiment.report_failure(&CommandFailure::InitUnanswered(limit, silent));
         }
         // A reported server counts as ready, so the loop ends.
         let late = format!(" within {limit}");
@@ -99,10 +99,8 @@ fn report_unready(experiment: &mut Experiment, server: NodeName, late: &str) -> 
     if readiness.is_ready() {
         return Ok(());
     }
-    let missing = format!("{}{late}", readiness.awaited);
-    let advice = readiness.advice();
     let problem = readiness.problem(late);
     readiness.awaited = ReadinessSigns::default();
     let log = experiment.cluster.log_since_start(server);
-    experiment.report_finding(&CommandFailure::NotReady(server, missing, advice, problem, log))
+    experiment.report_failure(&CommandFailure::NotReady(server, problem, log))
 }

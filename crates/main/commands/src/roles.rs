@@ -17,7 +17,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::fault::AwaitedMessage;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Exclusion, MessagePattern, Role, Target};
@@ -113,7 +113,7 @@ pub fn resolve_groups(
     let resolved = resolve_for(experiment, statement, |_, _| true, &purpose_of(statement), &taken)?;
     if resolved.nodes_of(&majority).iter().any(|server| taken.contains(server)) {
         let message = "the other groups leave too few servers for `majority`; name the servers of each group";
-        experiment.report_gap(Gap::warning(GapKind::MisleadingRole, message))?;
+        experiment.report(Finding::new(Code::MisleadingRole, message))?;
     }
     Ok(resolved)
 }
@@ -144,7 +144,13 @@ fn resolve_for(
     }
     warn_of_repeated_role(experiment, &statement.selectors)?;
     let order = random_order(experiment, statement.canonical());
-    let mut chooser = Chooser { order, eligible, taken: taken.to_vec(), choices: Vec::new() };
+    let mut chooser = Chooser {
+        sets_state: statement.action.facts().sets_state,
+        order,
+        eligible,
+        taken: taken.to_vec(),
+        choices: Vec::new(),
+    };
     let mut roles = BTreeSet::new();
     let mut exclusions = Vec::new();
     for selector in &statement.selectors {
@@ -171,6 +177,8 @@ struct Chooser {
     order: Vec<NodeName>,
     /// The servers to which the command applies.
     eligible: Eligible,
+    /// Whether the command applies to all servers that are not yet in the state that it leads to.
+    sets_state: bool,
     /// The servers that `majority` takes last.
     taken: Vec<NodeName>,
     /// What random roles have stood for so far.
@@ -189,7 +197,8 @@ impl Chooser {
         if lacks_leader(experiment, role) {
             refuse_without_leader(experiment, role)?;
         } else {
-            report_nodes(experiment, role.word(), &servers)?;
+            let is_done = self.sets_state && self.has_member(experiment, role, &[]);
+            report_nodes(experiment, role.word(), &servers, is_done)?;
             self.warn_if_incomplete(experiment, role, &servers)?;
         }
         Ok(servers)
@@ -231,7 +240,9 @@ impl Chooser {
             }
         }
         let nodes: Vec<_> = nodes.into_iter().collect();
-        report_nodes(experiment, &exclusion.to_string(), &nodes)?;
+        let mut roles = exclusion.candidates.iter().flat_map(Target::roles);
+        let is_done = self.sets_state && roles.any(|role| self.has_member(experiment, role, &excluded));
+        report_nodes(experiment, &exclusion.to_string(), &nodes, is_done)?;
         Ok(nodes)
     }
 
@@ -243,6 +254,12 @@ impl Chooser {
             self.choices.push((role, servers.clone()));
         }
         servers
+    }
+
+    /// Returns whether a role has a server besides the `excluded` ones, whether or not the command applies to it.
+    fn has_member(&self, experiment: &Experiment, role: Role, excluded: &[NodeName]) -> bool {
+        let order = self.order_for(experiment, role);
+        !select(role, &order, experiment.cluster.leader(), |server| !excluded.contains(&server)).is_empty()
     }
 
     /// Returns the servers that can have a role, in the order in which they are chosen.
@@ -276,11 +293,18 @@ fn lacks_leader(experiment: &Experiment, role: Role) -> bool {
 }
 
 /// Shows the nodes of a role or an exclusion in the transcript. If there are none, the command is refused.
-fn report_nodes(experiment: &mut Experiment, selector: &str, nodes: &[NodeName]) -> Result<(), RunError> {
+/// `is_done` says that the selector has servers, which are all as the command would leave them.
+fn report_nodes(
+    experiment: &mut Experiment,
+    selector: &str,
+    nodes: &[NodeName],
+    is_done: bool,
+) -> Result<(), RunError> {
     if nodes.is_empty() {
         let restarts_leader = selector == Role::Leader.word() && experiment.current_name() == "restart";
         let advice = if restarts_leader { RESTART_OF_LEADER } else { "" };
-        experiment.refuse_with_details(&RunWarning::EmptyRole(selector.to_owned()), advice)
+        let warning = if is_done && !restarts_leader { RunWarning::RoleAlreadyDone } else { RunWarning::EmptyRole };
+        experiment.refuse_with_details(&warning(selector.to_owned()), advice)
     } else {
         experiment.cluster.record(ScriptEvent::RoleResolved { role: selector, servers: nodes })
     }
@@ -317,7 +341,7 @@ fn compare_choices(
         experiment.role_choices.add(choice);
     }
     match message {
-        Some(message) => experiment.report_gap(Gap::warning(GapKind::MisleadingRole, message)),
+        Some(message) => experiment.report(Finding::new(Code::MisleadingRole, message)),
         None => Ok(()),
     }
 }
@@ -378,7 +402,7 @@ fn warn_of_repeated_role(experiment: &mut Experiment, targets: &[Target]) -> Res
                 "`{role}` is chosen once for a command, so naming it twice adds no server; write `let first = {role}` \
                  before this line, and use `{role} except first` for another one"
             );
-            return experiment.report_gap(Gap::warning(GapKind::MisleadingRole, message));
+            return experiment.report(Finding::new(Code::MisleadingRole, message));
         }
     }
     Ok(())

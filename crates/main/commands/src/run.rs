@@ -15,7 +15,7 @@ pub(super) mod scripts;
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NodeName, Span, Time};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Observer, ScriptEvent, Sink, Trace};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::{Consistency, Protocol};
@@ -27,7 +27,7 @@ use crate::commands::leaders::detect_leader;
 use crate::commands::load::await_service;
 use crate::commands::stalls::check_stalled_node;
 use crate::commands::workloads::check_so_far;
-use crate::execution::{await_consoles, execute, report_held_exits, settle, type_start_lines};
+use crate::execution::{await_consoles, execute, report_held_exits, role_of_line, settle, type_start_lines};
 use crate::inspection::names;
 use crate::membership::{check_join, deferred_node};
 use crate::order_parser::OrderParser;
@@ -81,7 +81,18 @@ impl Runner {
 
     /// Creates a runner whose output suits these statements.
     fn for_statements(options: RunOptions, script_name: &str, statements: &[Statement]) -> Self {
-        let RunOptions { seed, protocol, form, snapshots, on_finding, spawner, interruption, out, err } = options;
+        let RunOptions {
+            seed,
+            protocol,
+            form,
+            snapshots,
+            on_finding,
+            has_golden_files,
+            spawner,
+            interruption,
+            out,
+            err,
+        } = options;
         let mut trace = Trace::default();
         let mut gap_output = GapOutput::new(err.clone(), script_name);
         gap_output.is_beside_output = shows_warnings_twice(&out, &err);
@@ -104,7 +115,7 @@ impl Runner {
         let calls = if spawner.loops().is_some() { Some(Vec::new()) } else { None };
         let cluster = SimulatedCluster::new(seed.unwrap_or(DEFAULT_SEED), spawner, trace, interruption);
         let experiment = Experiment::new(cluster, Settings::new(seed, protocol), gap_output);
-        Self {
+        let mut runner = Self {
             experiment,
             script_name: script_name.to_owned(),
             has_checked_majority: false,
@@ -114,7 +125,11 @@ impl Runner {
             out,
             order_parser: None,
             calls,
+        };
+        if has_golden_files {
+            runner.configure(&(), |experiment, ()| experiment.judge.expect_golden_files());
         }
+        runner
     }
 
     /// Adds checks to `verify all` (`true`) and takes others from it, by name.
@@ -145,6 +160,9 @@ impl Runner {
     }
 
     fn prepare_experiment(experiment: &mut Experiment, statements: &[Statement]) {
+        for statement in statements {
+            experiment.judge.plan_line(statement.place.line, role_of_line(statement));
+        }
         for statement in statements.iter().flat_map(Statement::and_nested) {
             statement.action.prepare(&mut experiment.settings);
             // A `run` line may precede the seed, and the trace begins with both.
@@ -244,7 +262,8 @@ impl Runner {
         self.experiment.cluster.note_interaction();
         let result = self.perform(statement, |runner, statement| {
             runner.run(statement)?;
-            runner.experiment.report_sanitizer_gaps()
+            runner.experiment.report_sanitizer_gaps()?;
+            runner.experiment.report_raised_gaps()
         });
         let was_cancelled = interruption.cancellation().forbid();
         if !was_cancelled {
@@ -324,7 +343,6 @@ impl Runner {
         if !(is_one_of_several && self.experiment.cluster.may_delay_events()) {
             settle(&mut self.experiment)?;
         }
-        self.experiment.report_checked_gaps()?;
         self.experiment.cluster.record(ScriptEvent::Settled)
     }
 
@@ -364,7 +382,7 @@ impl Runner {
         });
     }
 
-    /// Lets the run pass with a warning if the call of an `intercept` does not come.
+    /// Lets the run pass if the call of an `intercept` does not come.
     pub fn allow_missed_calls(&mut self) {
         self.configure(&(), |experiment, ()| experiment.intercepts.may_miss_calls = true);
     }
@@ -426,8 +444,8 @@ impl Runner {
     ///
     /// # Errors
     /// If standard error cannot be written.
-    pub fn report_gaps(&mut self, gaps: impl IntoIterator<Item = Gap>) -> Result<(), RunError> {
-        self.perform(&Vec::from_iter(gaps), |runner, gaps| runner.experiment.report_gaps(gaps.clone()))
+    pub fn report_all(&mut self, gaps: impl IntoIterator<Item = Finding>) -> Result<(), RunError> {
+        self.perform(&Vec::from_iter(gaps), |runner, gaps| runner.experiment.report_all(gaps.clone()))
     }
 }
 

@@ -12,8 +12,8 @@ mod conclusions;
 mod evidence;
 mod explanations;
 mod failure_details;
+mod findings;
 mod fired_calls;
-mod gaps;
 mod hints;
 mod intercepts;
 mod late_responses;
@@ -40,7 +40,7 @@ use std::rc::Rc;
 pub use client_links::ClientLinks;
 pub use evidence::Evidence;
 pub use explanations::Explanations;
-pub use gaps::GapOutput;
+pub use findings::GapOutput;
 pub use hints::{Hints, certificate_hint};
 pub use intercepts::{InterceptCommand, Intercepts};
 pub use message_tally::{MessageSource, MessageTally};
@@ -397,7 +397,7 @@ impl Experiment {
         let was_virtual = !self.cluster.goes_by_wall_clock();
         let started = self.cluster.start(node, program, &config);
         // A fallback may explain why the start has failed.
-        self.report_gaps(self.cluster.host_fallbacks())?;
+        self.report_all(self.cluster.host_fallbacks())?;
         started?;
         // For a program with a network, real time was either chosen or reported as a fallback above.
         if was_virtual && program.networked().is_none() && self.cluster.goes_by_wall_clock() {
@@ -410,7 +410,7 @@ impl Experiment {
     fn warn_of_ignored_date(&mut self, node: NodeName) -> Result<(), RunError> {
         let is_ignored = node.is_server() && self.cluster.is_alive(node) && !self.cluster.capabilities(node).supervisor;
         if is_ignored && let Some(line) = self.settings.date_line.take() {
-            self.warn_at(line, &RunWarning::DateIgnored(node), "")?;
+            self.report(self.settings.services.describe(|| RunWarning::DateIgnored(node).finding()).at(line))?;
         }
         Ok(())
     }
@@ -476,6 +476,7 @@ impl Experiment {
         let line = statement.place.line;
         let text = statement.canonical();
         self.explanations.edit_journal(|journal| journal.faults.note_link_command((line, text.clone())));
-        self.cluster.register_fault(line, statement.typed_name, &text)
+        let is_optional = self.is_optional();
+        self.cluster.register_fault(line, statement.typed_name, &text, is_optional)
     }
 }

@@ -4,7 +4,8 @@
 //! 0.000000 put 2 a 1
 //!          | success                              what the command printed, or its answer
 //!          > 0.002000 s0: text                    what a program printed on its terminal, and when
-//!          ! text                                 a warning, or a finding with the state that decided it
+//!          ! already-paused s1                    the code and the operands of a gap or a note
+//!          ! text                                 a failure with its evidence, which no golden file has
 //!          ~ s0 -> s1 write lost (cut) x2         what the network and faults did since; equal lines are counted
 //!          ~ c1 -> s1:80 closed x2, 30 B there, 10 B back                  what became of TCP connections, in virtual time
 //!          ~ c2 timer retry after 0.150000 instead of 0.300000 (clock)     a timer that followed a faulty clock
@@ -53,9 +54,7 @@ impl Transcript {
             ScriptEvent::Settled => self.conclude(),
             ScriptEvent::Printed { text } | ScriptEvent::Answered { text } => self.detail('|', text),
             ScriptEvent::Snapshot { text, .. } if self.snapshots == SnapshotOutput::Printed => self.details('|', text),
-            ScriptEvent::Warning { warning, .. } => {
-                self.detail('!', self.changes.services().in_transcript(|| warning.frozen()))
-            }
+            ScriptEvent::Warning { finding, .. } => self.detail('!', finding.signature()),
             ScriptEvent::Finding { text, .. } => self.details('!', text),
             // Another observer keeps the snapshot. Roles and conditions are among the changes that `conclude` writes.
             ScriptEvent::Snapshot { .. } | ScriptEvent::RoleResolved { .. } | ScriptEvent::ConditionMet { .. } => {

@@ -25,7 +25,7 @@ use splitbrain_commands::{
 };
 use splitbrain_core::base::input_text::typed;
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Observer, Sink};
 use splitbrain_orchestrator::{Interruption, Quoted, RunError, SignalEffect};
 use splitbrain_script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
@@ -58,7 +58,7 @@ pub fn prompt(
     options: RunOptions,
     observers: Vec<Box<dyn Observer>>,
     script: Sink,
-) -> Result<(Verdict, Vec<Gap>), SystemError> {
+) -> Result<(Verdict, Vec<Finding>), SystemError> {
     let typing = Typing::new(PROMPT);
     let OpenedInput { lines, printer: _, terminal } = InputLines::open(&typing, "master")?;
     let interruption = options.interruption.clone();
@@ -286,7 +286,7 @@ impl Session {
         // A line with an error must not change the parser: it may have begun or ended a block.
         let before = self.parser.clone();
         let parsed = self.parser.parse_line(self.lines, line);
-        self.runner.report_gaps(self.parser.take_warnings().gaps())?;
+        self.runner.report_all(self.parser.take_warnings().gaps())?;
         let statement = match parsed {
             Ok(Some(statement)) => statement,
             Ok(None) => return Ok(self.save(line)?),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, Time, counted, listed};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Exhibit, LostElement, Problem, WriteConflict};
 
 use crate::words::visible;
@@ -223,7 +223,7 @@ impl Diagram {
     }
 
     /// Adds the warnings of the run that its trace omits, after the last note.
-    pub fn add_missing_warnings(&mut self, gaps: &[Gap]) {
+    pub fn add_missing_warnings(&mut self, gaps: &[Finding]) {
         let moment = self.notes.last().map_or(TimePoint { event: 0, at: Time(0) }, |note| note.moment);
         for gap in gaps {
             let is_same = |note: &Note| note.kind == NoteKind::Warning && gap.message.starts_with(&note.text);
@@ -234,7 +234,7 @@ impl Diagram {
     }
 
     /// Adds a gap that is not an event, as a warning.
-    pub(super) fn add_gap(&mut self, moment: TimePoint, gap: &Gap) {
+    pub(super) fn add_gap(&mut self, moment: TimePoint, gap: &Finding) {
         let text = gap.line.map_or_else(|| gap.to_string(), |line| format!("line {line}: {gap}"));
         if gap.is_undecided() && self.undecided.is_none() {
             self.undecided = text.lines().next().map(str::to_owned);

@@ -12,7 +12,7 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use splitbrain_checker::history::error_code;
 use splitbrain_core::base::{NamedService, NodeName, Span, Time};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store;
 use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
@@ -127,7 +127,7 @@ struct Line<'a> {
     #[serde(default)]
     undecided: bool,
     #[serde(default)]
-    gaps: Vec<Gap>,
+    gaps: Vec<Finding>,
 }
 
 /// What a line says about the request of a workload.

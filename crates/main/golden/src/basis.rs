@@ -7,7 +7,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{Verdict, counted};
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::gap::{Gap, GapKind, WarningPolicy, verdict_with};
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 
 /// What was examined in one run, or in many.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,19 +31,19 @@ impl Basis {
 
     /// Returns a warning if nothing was examined.
     #[must_use]
-    pub fn gap(&self) -> Option<Gap> {
+    pub fn gap(&self) -> Option<Finding> {
         if self.checks.held > 0 || self.golden_files > 0 {
             return None;
         }
         let message = "no check held and no golden file was compared, so the pass shows only that the script ran; \
                        add a check that applies, or a golden file with its output";
-        Some(Gap::warning(GapKind::NoEvidence, message))
+        Some(Finding::new(Code::NothingChecked, message))
     }
 
     /// Decides whether a run without a failure passes. Adds a warning to its `gaps` if nothing was examined.
-    pub(super) fn pass(&self, gaps: &mut Vec<Gap>, policy: WarningPolicy) -> Option<Pass> {
+    pub(super) fn pass(&self, gaps: &mut Vec<Finding>, policy: VerdictPolicy) -> Option<Pass> {
         gaps.extend(self.gap());
-        let verdict = verdict_with(Verdict::Passed, &*gaps, policy);
+        let verdict = decide(&*gaps, None, policy);
         if verdict == Verdict::Passed { Some(Pass(())) } else { None }
     }
 }
@@ -66,9 +66,15 @@ mod tests {
             basis.checks.held = held;
             basis.checks.skipped.insert("durable".to_owned(), 1);
             let mut gaps = Vec::new();
-            assert!(basis.pass(&mut gaps, WarningPolicy::Allow).is_some());
+            assert!(basis.pass(&mut gaps, VerdictPolicy::default()).is_some());
             assert_eq!(gaps.is_empty(), has_evidence, "{basis}");
-            assert_eq!(basis.pass(&mut Vec::new(), WarningPolicy::Deny).is_some(), has_evidence, "{basis}");
+            assert_eq!(
+                basis
+                    .pass(&mut Vec::new(), VerdictPolicy { denies_warnings: true, ..VerdictPolicy::default() })
+                    .is_some(),
+                has_evidence,
+                "{basis}"
+            );
         }
     }
 }

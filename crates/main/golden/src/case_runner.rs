@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Sender, channel};
 
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::gap::{Gap, GapKind, verdict_with};
+use splitbrain_core::finding::{Finding, GapKind, decide};
 use splitbrain_orchestrator::Interruption;
 use splitbrain_os::children::ResidentChild;
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -320,15 +320,12 @@ impl CaseRuns<'_> {
             let mut run = self.run(Some(seed))?;
             // The first run has these warnings if the fault missed under every seed.
             run.retain_gaps(|gap| !is_miss(gap));
-            if let Some(first) = &outcome.run {
-                run.drop_missing_servers_of(first);
-            }
             outcome.extra_seeds += 1;
             if let Some(executed) = run.executed() {
                 outcome.basis.checks.add(&executed.outcome.checks);
             }
             let passed = run.passed().and_then(|other| {
-                let verdict = verdict_with(Verdict::Passed, &other.outcome.gaps, runner.suite.warnings);
+                let verdict = decide(&other.outcome.gaps, None, runner.suite.warnings);
                 if verdict == Verdict::Passed { Ok(other) } else { Err(CaseStatus::Failed) }
             });
             match (passed, &mut outcome.run) {
@@ -370,12 +367,12 @@ impl CaseRuns<'_> {
 }
 
 /// Returns whether a gap is the warning that a fault had no effect.
-fn is_miss(gap: &Gap) -> bool {
+fn is_miss(gap: &Finding) -> bool {
     gap.kind == GapKind::NoEffect && !gap.is_undecided()
 }
 
 /// Adds the warnings of a run with another seed, unless their lines have such a warning already.
-fn add_gaps_of_seed(known: &mut Vec<Gap>, gaps: &[Gap], seed: u64) {
+fn add_gaps_of_seed(known: &mut Vec<Finding>, gaps: &[Finding], seed: u64) {
     for gap in gaps {
         if !known.iter().any(|other| (other.kind, other.line) == (gap.kind, gap.line)) {
             let mut gap = gap.clone();

@@ -5,8 +5,8 @@
 
 use std::path::Path;
 
-use splitbrain_commands::{ScriptFinding, ScriptOutcome};
-use splitbrain_core::gap::Gap;
+use splitbrain_commands::{ScriptFailure, ScriptOutcome};
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{FailureKind, StopReason};
 use splitbrain_logs::last_error;
 
@@ -112,15 +112,15 @@ impl RunCause {
 
 /// Returns what stopped the run, or else its first finding, or else its worst gap or its unanswered operations.
 fn cause_of_run(run: &ScriptOutcome, script: &Path) -> Option<RunCause> {
-    let ScriptOutcome { findings, stopped, stop_reason, stop_log, unanswered, gaps, .. } = run;
-    let of_gap = |gap: &Gap| RunCause {
+    let ScriptOutcome { failures, stopped, stop_reason, stop_log, unanswered, gaps, .. } = run;
+    let of_gap = |gap: &Finding| RunCause {
         lines: vec![gap.in_script(script.display())],
         ..cause_in_evidence(&gap.located(script.display()))
     };
     if let Some(reason) = stopped {
         return Some(cause_in_words("error: ", reason, stop_log, *stop_reason));
     }
-    if let Some(finding) = findings.first() {
+    if let Some(finding) = failures.first() {
         return Some(cause_of_failure(finding, script));
     }
     if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
@@ -134,13 +134,14 @@ fn cause_of_run(run: &ScriptOutcome, script: &Path) -> Option<RunCause> {
 }
 
 /// Makes a cause from a finding. If its first line only says which check failed, the first problem follows.
-fn cause_of_failure(finding: &ScriptFinding, script: &Path) -> RunCause {
-    let mut cause = cause_in_evidence(&format!("{}:{}: {finding}", script.display(), finding.line));
+fn cause_of_failure(finding: &ScriptFailure, script: &Path) -> RunCause {
+    let mut cause =
+        cause_in_evidence(&format!("{}:{}: {finding}", script.display(), finding.finding.line.unwrap_or_default()));
     // Standard error has this label before a finding.
     cause.lines[0].insert_str(0, "failed: ");
-    let is_bare_check = finding.kind != FailureKind::Command && !finding.text.contains(": ");
-    let lacks_cause = cause.lines.len() == 1 && (is_bare_check || finding.text.ends_with(':'));
-    if lacks_cause && let Some(problem) = finding.evidence.first() {
+    let is_bare_check = finding.kind != FailureKind::Command && !finding.finding.message.contains(": ");
+    let lacks_cause = cause.lines.len() == 1 && (is_bare_check || finding.finding.message.ends_with(':'));
+    if lacks_cause && let Some(problem) = finding.finding.evidence.first() {
         let summary = finding.summary.as_deref().unwrap_or(problem.trim().trim_end_matches(':'));
         cause.text = format!("{}: {summary}", cause.text.trim_end_matches(':'));
         cause.lines.push(format!("  {problem}"));
@@ -175,10 +176,17 @@ fn cause_in_words(label: &str, reason: &str, log: &[String], stop: Option<StopRe
 mod tests {
     use splitbrain_commands::{RunOptions, TABLE, UnansweredOperations, run_script};
     use splitbrain_core::base::NodeName;
+    use splitbrain_core::finding::{Code, Finding};
     use splitbrain_orchestrator::{InMemory, Interruption};
     use splitbrain_script::Source;
 
     use super::*;
+
+    fn failure(message: &str, evidence: Vec<String>) -> Finding {
+        let mut finding = Finding::new(Code::Unexpected, message);
+        finding.evidence = evidence;
+        finding
+    }
 
     fn passed_run() -> ScriptOutcome {
         let source = Source::from_bytes("a.txt", "wait 1s\n".into()).unwrap();
@@ -242,7 +250,7 @@ mod tests {
             (violation(), "a violation: s1 differs", "a.txt:4: a violation: s1 differs\n  one\n  two\n"),
         ] {
             let evidence = vec!["one".to_owned(), "two".to_owned()];
-            let finding = ScriptFinding { kind, line: 4, text: text.to_owned(), evidence, ..ScriptFinding::default() };
+            let finding = ScriptFailure { kind, finding: failure(text, evidence).at(4), ..ScriptFailure::default() };
             let cause = cause_of_failure(&finding, Path::new("a.txt"));
             assert_eq!(with_cause_first(&format!("failed: a.txt:4: {finding}\n"), &cause), expected);
         }
@@ -252,18 +260,21 @@ mod tests {
     fn the_summary_of_a_problem_replaces_its_first_line() {
         let text = "invalid:".to_owned();
         let evidence = vec!["see below".to_owned()];
-        let finding =
-            ScriptFinding { text, evidence, summary: Some("c2 read 1".to_owned()), ..ScriptFinding::default() };
+        let finding = ScriptFailure {
+            finding: failure(&text, evidence),
+            summary: Some("c2 read 1".to_owned()),
+            ..ScriptFailure::default()
+        };
         assert_eq!(cause_of_failure(&finding, Path::new("a.txt")).text, "a.txt:0: invalid: c2 read 1");
     }
 
     #[test]
     fn what_stopped_a_run_comes_before_findings_and_these_before_unanswered_operations() {
         let evidence = vec!["state".to_owned()];
-        let finding = ScriptFinding { line: 4, text: "f".to_owned(), evidence, ..ScriptFinding::default() };
+        let finding = ScriptFailure { finding: failure("f", evidence).at(4), ..ScriptFailure::default() };
         let unanswered = UnansweredOperations { count: 1, first: "a.txt:2".to_owned() };
         let unanswered = ScriptOutcome { unanswered: Some(unanswered), ..passed_run() };
-        let failed = ScriptOutcome { findings: vec![finding], ..unanswered.clone() };
+        let failed = ScriptOutcome { failures: vec![finding], ..unanswered.clone() };
         let hangs = "s1: it did not end its answer within 5 s\n  the last lines of its log:\n  | ready";
         let stopped =
             ScriptOutcome { stopped: Some(hangs.to_owned()), stop_log: vec!["ready".to_owned()], ..failed.clone() };

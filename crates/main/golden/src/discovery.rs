@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{Shard, ToolError};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Assignment;
 
@@ -68,7 +68,7 @@ pub(super) struct FoundScripts {
     /// How many files would be selected as scripts, if no ignore file listed them.
     pub(super) ignored_files: usize,
     /// Warnings about ignored tests, and about parts of the selection that select nothing.
-    pub(super) gaps: Vec<Gap>,
+    pub(super) gaps: Vec<Finding>,
 }
 
 /// Finds the selected scripts.
@@ -133,7 +133,7 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
     // A shard may have only skipped cases, so it cannot tell from its own that the suite tests nothing.
     if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of_case(case), SkipComment::Reason(_))) {
-        gaps.push(Gap::warning(GapKind::NoEvidence, "the cases of all shards are skipped, so nothing is tested"));
+        gaps.push(Finding::new(Code::NothingTested, "the cases of all shards are skipped, so nothing is tested"));
     }
     if let Some(shard) = shard {
         cases = cases_of_shard(cases, *shard);
@@ -190,7 +190,7 @@ fn ignored_cases<'e>(
 }
 
 /// Returns a warning if an ignored file is a complete test.
-fn ignored_test_warning(case: &Case, entry: &IgnoredEntry) -> Option<Gap> {
+fn ignored_test_warning(case: &Case, entry: &IgnoredEntry) -> Option<Finding> {
     let script = ScriptCases::of(case.clone());
     if !script.is_valid() || !script.is_complete_test() {
         return None;
@@ -201,16 +201,16 @@ fn ignored_test_warning(case: &Case, entry: &IgnoredEntry) -> Option<Gap> {
         case.script.display(),
         entry.shown_ignore_file()
     );
-    Some(Gap::warning(GapKind::NoEvidence, visible(&message)))
+    Some(Finding::new(Code::GoldenFileUnused, visible(&message)))
 }
 
 /// Returns a warning for each filter that matches none of the selected scripts.
-fn unmatched_filters(filters: &[String], selected: &[&ScriptCases]) -> Vec<Gap> {
+fn unmatched_filters(filters: &[String], selected: &[&ScriptCases]) -> Vec<Finding> {
     let mut gaps = Vec::new();
     for filter in filters {
         if !selected.iter().any(|script| matches_filters(&script.base, std::slice::from_ref(filter))) {
             let message = format!("--filter: no script has `{}` in its path; correct or remove it", visible(filter));
-            gaps.push(Gap::warning(GapKind::NoEffect, message));
+            gaps.push(Finding::new(Code::UnusedSelection, message));
         }
     }
     gaps

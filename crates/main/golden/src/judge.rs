@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use splitbrain_commands::ScriptOutcome;
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::basis::Basis;
 use crate::case::{Case, TRANSCRIPT};
@@ -43,9 +43,6 @@ impl CaseJudge<'_> {
             Ok(executed) => executed.outcome.clone(),
             Err(status) => return self.judge_failed_run(status, run, output),
         };
-        if output.kind != GoldenKind::Expectations {
-            script.note_golden_file();
-        }
         let outcome = if script.verdict == Verdict::Passed {
             self.judge_passed_run(run, &mut script, output)?
         } else {
@@ -105,9 +102,6 @@ impl CaseJudge<'_> {
         if differences.iter().any(|difference| matches!(difference.what, DifferenceKind::Problem(_))) {
             return Ok(failed(differences));
         }
-        if output.kind == GoldenKind::Transcript && differences.is_empty() {
-            script.expect_missing_servers(&script.lines_without_server.clone());
-        }
         let existing = golden_files(&self.case.golden)?;
         script.gaps.extend(self.missing_transcript(output, &existing));
         // Files that are about to be written count, because they will be the evidence of later runs.
@@ -136,7 +130,7 @@ impl CaseJudge<'_> {
 
     /// Returns a warning if the case does without `transcript.txt`, but seems to have had one. Accepting a case always
     /// writes that file.
-    fn missing_transcript(&self, output: &CaseOutput, existing: &BTreeSet<String>) -> Option<Gap> {
+    fn missing_transcript(&self, output: &CaseOutput, existing: &BTreeSet<String>) -> Option<Finding> {
         if output.files.contains_key(TRANSCRIPT) {
             return None;
         }
@@ -159,6 +153,6 @@ impl CaseJudge<'_> {
              compare no transcript)",
             path.display()
         );
-        Some(Gap::warning(GapKind::NoEvidence, message))
+        Some(Finding::new(Code::GoldenFileMissing, message))
     }
 }

@@ -81,8 +81,7 @@ pub use run::Suite;
 pub use scenario::{ScenarioKind, is_scenario};
 pub use script_files::{foreign_files, scripts_below};
 pub use snapshots::{
-    GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output,
-    compares_transcript, unused_snapshots,
+    GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output, unused_snapshots,
 };
 pub use suite::test;
 pub use system_file::SystemFile;

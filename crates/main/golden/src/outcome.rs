@@ -8,7 +8,7 @@ use std::process::ExitStatus;
 use splitbrain_commands::{ScriptOutcome, UnansweredOperations};
 use splitbrain_core::base::input_text::TextFault;
 use splitbrain_core::base::{Verdict, counted};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_diagram::visible;
 
 use crate::basis::{Basis, Pass};
@@ -222,7 +222,7 @@ impl CaseOutcome {
     }
 
     /// Returns what the run could not test.
-    pub(super) fn gaps(&self) -> &[Gap] {
+    pub(super) fn gaps(&self) -> &[Finding] {
         self.run.as_ref().map_or(&[], |run| &run.gaps)
     }
 
@@ -230,7 +230,7 @@ impl CaseOutcome {
     /// standard error.
     pub(super) fn warnings(&self) -> Vec<String> {
         let gaps = if self.stderr.is_empty() { self.gaps() } else { &[] };
-        let line = |gap: &Gap| visible(&gap.in_script(self.case.script.display()));
+        let line = |gap: &Finding| visible(&gap.in_script(self.case.script.display()));
         let mut lines: Vec<_> = gaps.iter().take(WARNINGS_SHOWN).map(line).collect();
         if gaps.len() > lines.len() {
             lines.push(format!("… and {}", counted((gaps.len() - lines.len()) as u64, "more warning")));

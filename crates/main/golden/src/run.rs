@@ -14,9 +14,8 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
-use splitbrain_commands::ScriptOutcome;
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::gap::{Gap, WarningPolicy};
+use splitbrain_core::finding::{Finding, VerdictPolicy};
 use splitbrain_os::capture::Capture;
 use splitbrain_os::children::{ChildProcesses, ResidentChild, end_in_words};
 use splitbrain_os::diagnostic_log;
@@ -50,7 +49,7 @@ pub struct Suite {
     /// Whether the user is asked about each case that `--accept` would change.
     pub is_reviewed: bool,
     /// Whether a case or a suite with warnings can pass.
-    pub warnings: WarningPolicy,
+    pub warnings: VerdictPolicy,
     /// What newly accepted golden files contain. Without a choice this is usually the transcript.
     pub new_goldens: Option<GoldenKind>,
     /// Further arguments of `master run` for every run, such as `["--step-limit", "5"]`.
@@ -187,16 +186,9 @@ impl RunResult {
     }
 
     /// Drops the gaps of the run for which `is_kept` is false.
-    pub(super) fn retain_gaps(&mut self, is_kept: impl FnMut(&Gap) -> bool) {
+    pub(super) fn retain_gaps(&mut self, is_kept: impl FnMut(&Finding) -> bool) {
         if let Ok(RunReport::Executed(run)) = &mut self.report {
             run.outcome.gaps.retain(is_kept);
-        }
-    }
-
-    /// Drops the warnings that a client had no server at the same lines as in `first`, which has them or expects them.
-    pub(super) fn drop_missing_servers_of(&mut self, first: &ScriptOutcome) {
-        if let Ok(RunReport::Executed(run)) = &mut self.report {
-            run.outcome.expect_missing_servers(&first.lines_without_server);
         }
     }
 

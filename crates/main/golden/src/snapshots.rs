@@ -145,15 +145,6 @@ pub fn compare_run(directory: &Path, run: &RunOutput<'_>) -> Result<GoldenCompar
     Ok(GoldenComparison::Matches { files })
 }
 
-/// Returns whether `directory` has a golden file for the whole transcript of a run.
-///
-/// # Errors
-/// If that file exists and cannot be read.
-pub fn compares_transcript(directory: &Path) -> Result<bool, SystemError> {
-    let golden = read(&directory.join(TRANSCRIPT))?;
-    Ok(golden.is_some_and(|golden| comparison::kind_of(&golden) == GoldenKind::Transcript))
-}
-
 /// Returns whether `directory` has a golden file for the transcript or the printed lines of a run.
 ///
 /// # Errors

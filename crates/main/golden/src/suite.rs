@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Instant;
 
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
-use splitbrain_core::gap::{Gap, GapKind, WarningPolicy, verdict_with};
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 use splitbrain_orchestrator::Interruption;
 use splitbrain_os::children::{ChildProcesses, ShutdownStage};
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -64,9 +64,9 @@ pub struct Summary {
     /// How many files did not run as scripts, because an ignore file lists them.
     pub ignored_files: usize,
     /// The warnings that concern no single case.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<Finding>,
     /// Whether these warnings fail the suite.
-    warnings: WarningPolicy,
+    warnings: VerdictPolicy,
     /// Golden files that no script produces. They are searched for only if all scripts are selected, and by the first shard.
     pub unreferenced: Vec<PathBuf>,
     /// Scripts that were not run because of their extensions, such as `A.TXT`. They are listed where unreferenced
@@ -122,7 +122,7 @@ impl Summary {
 
     /// Returns whether the warnings that concern no single case fail the suite.
     pub(super) fn has_denied_warnings(&self) -> bool {
-        verdict_with(Verdict::Passed, &self.gaps, self.warnings) != Verdict::Passed
+        decide(&self.gaps, None, self.warnings) != Verdict::Passed
     }
 
     pub(super) fn skipped(&self) -> usize {
@@ -141,7 +141,7 @@ impl Summary {
         }
         let unreferenced_goldens = if self.unreferenced.is_empty() { Verdict::Passed } else { Verdict::Failed };
         let worst = self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max);
-        verdict_with(worst, &self.gaps, self.warnings)
+        decide(&self.gaps, Some(worst), self.warnings)
     }
 }
 
@@ -226,7 +226,7 @@ fn run_after_prerequisites(runner: &CaseRunner<'_>, prerequisites: &Prerequisite
 
 /// Returns a warning if the directory of `--snapshots` is missing, or has no transcript of any script. Scripts with
 /// checks pass without a transcript, so they would not notice a wrong directory.
-fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Gap> {
+fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Finding> {
     let selection = &suite.selection;
     if !selection.is_snapshots_named || suite.may_write() || found.has_transcripts {
         return None;
@@ -237,7 +237,7 @@ fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Gap> {
         "--snapshots {}: {problem}; correct the path, or create the golden files with --accept",
         visible(&selection.snapshots.display().to_string())
     );
-    Some(Gap::warning(GapKind::NoEvidence, message))
+    Some(Finding::new(Code::NothingTested, message))
 }
 
 /// Returns a note for each two scripts whose golden directories are one on a file system that ignores case.

@@ -14,6 +14,8 @@ pub(super) struct PendingCrash {
     pub line: usize,
     /// Whether `verify` has cancelled the crash.
     pub is_cancelled: bool,
+    /// Whether the command has the prefix `may`.
+    pub is_optional: bool,
 }
 
 /// A `crash S at call N`. It happens at that call, even if the script has not reached the command yet.
@@ -69,11 +71,10 @@ impl PendingCrash {
             _ if self.is_cancelled => NoEffect::CrashCancelled(name),
             CrashPoint::AfterOutputs(_) => NoEffect::TooFewOutputs(name),
             CrashPoint::AfterCalls(_) => NoEffect::TooFewCalls(name),
-            CrashPoint::AtMessage { message: AwaitedMessage { kind, to }, .. } => match to {
-                Some(to) => NoEffect::NotSentTo(name, kind.clone(), *to),
-                None => NoEffect::NotSent(name, kind.clone()),
-            },
+            CrashPoint::AtMessage { message: AwaitedMessage { kind, to }, .. } => {
+                NoEffect::NotSent(name, kind.clone(), *to)
+            }
         };
-        UnusedFault::new(self.line, "crash", reason)
+        UnusedFault { is_optional: self.is_optional, ..UnusedFault::new(self.line, "crash", reason) }
     }
 }

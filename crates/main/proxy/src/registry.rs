@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{Draw, NodeName};
+use splitbrain_core::base::{Draw, NodeName, counted};
 use splitbrain_core::fault::{LinkFault, ProbePurpose, UnusedFault};
 use splitbrain_core::trace::FaultChange;
 use splitbrain_core::wording::NoEffect;
@@ -19,6 +19,8 @@ pub struct FaultId {
     pub line: usize,
     /// The name of the command as typed.
     pub command: &'static str,
+    /// Whether the command has the prefix `may`.
+    pub is_optional: bool,
     /// The key of its random draws: the seed, its canonical text, and how often the same text came before.
     pub draw: Draw,
 }
@@ -81,7 +83,7 @@ impl FaultRegistry {
         *occurrence += 1;
         self.registered += 1;
         let draw = Draw::of(seed).named(text).numbered(*occurrence);
-        FaultId { number: self.registered, line, command, draw }
+        FaultId { number: self.registered, line, command, is_optional: false, draw }
     }
 
     /// Records that a command's fault is in force on one more link, for messages of this type, or of all types.
@@ -220,13 +222,14 @@ impl FaultEffects {
         if self.effects > 0 {
             return None;
         }
-        let Self { id: FaultId { line, command, .. }, kind, decided, .. } = self;
-        let kind = kind.as_ref().map(|kind| format!("{kind} ")).unwrap_or_default();
-        let reason = match decided {
-            0 => NoEffect::NoMessage(kind),
-            1 => NoEffect::OneMessageSpared(kind),
-            decided => NoEffect::MessagesSpared(kind, *decided),
+        let Self { id: FaultId { line, command, is_optional, .. }, kind, decided, .. } = self;
+        let reason = match (decided, kind) {
+            (0, None) => NoEffect::NoMessage,
+            (0, Some(kind)) => NoEffect::TypeNeverSent(kind.to_string()),
+            (_, None) => NoEffect::MessagesSpared(counted(*decided, "message")),
+            (_, Some(kind)) => NoEffect::MessagesSpared(counted(*decided, &format!("{kind} message"))),
         };
-        Some(UnusedFault { was_probed: self.was_probed, ..UnusedFault::new(*line, command, reason) })
+        let unused = UnusedFault::new(*line, command, reason);
+        Some(UnusedFault { was_probed: self.was_probed, is_optional: *is_optional, ..unused })
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::input_text::{first_disguised, name_of_disguised};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::directives::leading_name;
 use crate::excerpt::in_backquotes;
@@ -104,12 +104,12 @@ impl DoubtfulWords {
     }
 
     /// Returns the warnings in the order of the script.
-    pub fn gaps(&self) -> impl Iterator<Item = Gap> {
+    pub fn gaps(&self) -> impl Iterator<Item = Finding> {
         let mut warnings: Vec<_> = self.0.values().collect();
         warnings.sort_by_key(|warning| warning.line);
         warnings.into_iter().map(move |FirstOccurrence { line, text, more }| {
             let more = if *more > 0 { format!(" (and {more} more like it)") } else { String::new() };
-            Gap::warning(GapKind::Other, format!("{text}{more}")).at(*line)
+            Finding::new(Code::DoubtfulWord, format!("{text}{more}")).at(*line)
         })
     }
 }

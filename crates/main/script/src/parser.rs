@@ -393,6 +393,7 @@ impl<A> LineParser<A> {
             console,
             is_typed_line: false,
             origin: None,
+            is_optional: false,
             is_of_system: false,
             template: None,
             arguments: arguments.into(),

@@ -199,6 +199,8 @@ pub struct ParsedCommand<A> {
     pub console: Option<NodeReference>,
     /// Whether the command is written in the short form `NODES: TEXT` of [`LineTyping`].
     pub is_typed_line: bool,
+    /// Whether the command has the prefix `may`, which lets it have no effect.
+    pub is_optional: bool,
     /// The file, line and round of a repeated or included command, in words.
     pub origin: Option<Box<str>>,
     /// Whether the command comes from the file of `--system`.

@@ -10,7 +10,7 @@ extern crate test_deadline;
 pub mod base;
 
 pub mod checks;
-pub mod gap;
+pub mod finding;
 
 pub mod wording;
 

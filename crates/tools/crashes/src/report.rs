@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 use splitbrain_core::base::{NodeName, Shard, ShellCommand, Verdict, counted, shell_word};
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 use splitbrain_core::wire::program_disk::{CrashOutcome, DiskCall, DiskLoss, KeptChanges};
 
 use crate::evidence::Examination;
@@ -40,7 +40,7 @@ pub struct CrashReport {
     vacuous: Option<String>,
     /// What the sweep could not test, apart from undecided points.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<Finding>,
     evidence: SweepEvidence,
     seeds: Vec<CountedSeed>,
     /// The points that have not passed, in the order of each group's first point.
@@ -141,7 +141,7 @@ pub(super) struct PointResults {
     /// The numbers of the points of each group, by seed.
     numbers: BTreeMap<GroupKey, BTreeMap<u64, BTreeSet<u64>>>,
     first_points: BTreeMap<GroupKey, FirstPoint>,
-    gaps: BTreeSet<Gap>,
+    gaps: BTreeSet<Finding>,
     evidence: SweepEvidence,
 }
 
@@ -152,7 +152,7 @@ impl PointResults {
     }
 
     /// Adds gaps of the whole sweep.
-    pub fn add_gaps<'g>(&mut self, gaps: impl IntoIterator<Item = &'g Gap>) {
+    pub fn add_gaps<'g>(&mut self, gaps: impl IntoIterator<Item = &'g Finding>) {
         self.gaps.extend(gaps.into_iter().cloned());
         while self.gaps.len() > MAX_GAPS {
             let least = self.gaps.iter().rfind(|gap| !gap.is_undecided()).or(self.gaps.last()).cloned();
@@ -197,7 +197,7 @@ impl SweepEvidence {
 }
 
 /// Returns the gaps of a sweep whose points have all passed.
-fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Gap> {
+fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Finding> {
     let mut gaps = Vec::new();
     if let Some(plan) = plans.iter().find(|plan| plan.has_failed) {
         let message = format!(
@@ -205,7 +205,7 @@ fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Gap> {
             plan.seed,
             plan.numbers.end()
         );
-        gaps.push(Gap::warning(GapKind::Other, message));
+        gaps.push(Finding::new(Code::SearchLimit, message));
     }
     if evidence.points_with_checked_data == 0
         && let Some(SeedPlan { server_name: server, .. }) = plans.first()
@@ -217,7 +217,7 @@ fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Gap> {
         // A sound check may have nothing to ask at the selected points, because nothing was acknowledged yet.
         // A script may also ask only whether the server starts.
         let is_sound = plans.iter().any(|plan| plan.examination != Examination::Missing || plan.checks_start);
-        gaps.push(Gap::new(GapKind::NoEvidence, if is_sound { Impact::Warning } else { Impact::Undecided }, message));
+        gaps.push(Finding::new(if is_sound { Code::WeakSearch } else { Code::NoCrashPoints }, message));
     }
     gaps
 }
@@ -297,7 +297,7 @@ impl CrashReport {
         match self.failed {
             1.. => Verdict::Failed,
             0 if self.tested > 0 && self.tested == self.points && self.undecided == 0 && self.vacuous.is_none() => {
-                verdict_with(Verdict::Passed, &self.gaps, WarningPolicy::Allow)
+                decide(&self.gaps, None, VerdictPolicy::default())
             }
             0 => Verdict::Undecided,
         }

@@ -9,7 +9,7 @@ use splitbrain_commands::{OnFinding, RunOptions, Script, ScriptOutcome, run_scri
 use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::fault::DiskFault;
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{
     Death, Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, Observer, ScriptEvent, StopReason,
 };
@@ -44,7 +44,7 @@ pub(super) struct ObservedRun {
     /// The last lines that the first failed command has printed.
     output: VecDeque<String>,
     /// What the run could not test.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<Finding>,
     /// Whether the run is undecided only because no write was acknowledged.
     pub has_nothing_to_lose: bool,
     pub checks: CheckCounts,
@@ -121,21 +121,25 @@ fn failure_of(
     name: &str,
 ) -> Result<Option<PointFailure>, SystemError> {
     let stopped = outcome.stopped.clone().unwrap_or_default();
-    let kind = match (outcome.stop_reason, outcome.findings.first()) {
+    let kind = match (outcome.stop_reason, outcome.failures.first()) {
         (Some(StopReason::Environment), _) => {
             return Err(SystemError { attempt: format!("run {name}"), source: io::Error::other(stopped) });
         }
         (_, Some(finding)) => {
             // The report has a line of its own for what the crash has lost.
             let mut finding = finding.clone();
-            finding.evidence.retain(|line| !finding.details.losses.contains(line));
-            let mut text = format!("{name}:{}: {finding}", finding.line);
+            finding.finding.evidence.retain(|line| !finding.details.losses.contains(line));
+            let mut text = format!("{name}:{}: {finding}", finding.finding.line.unwrap_or_default());
             // The finding of an `exec` has only the exit code.
-            if finding.evidence.is_empty() {
+            if finding.finding.evidence.is_empty() {
                 text.extend(output.iter().flat_map(|line| ["\n  | ", line]));
             }
             text.extend(finding.origin.iter().flat_map(|note| ["\n  ", note]));
-            return Ok(Some(PointFailure { kind: finding.identifier.clone(), line: Some(finding.line), text }));
+            return Ok(Some(PointFailure {
+                kind: finding.finding.identifier().clone(),
+                line: Some(finding.finding.line.unwrap_or_default()),
+                text,
+            }));
         }
         (None, None) => return Ok(None),
         (Some(StopReason::NodeDied { .. } | StopReason::ProtocolViolation { .. }), None) => KIND_NODE_FAULT,

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use splitbrain_core::base::{NodeName, Shard, SystemError, grouped};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_explore::SearchError;
 use splitbrain_orchestrator::Interruption;
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -108,14 +108,14 @@ impl CrashSweep<'_> {
         self.in_parallel(&[plan], &|runner, plan| {
             let edited = self.script.with_data_erased(plan.seed, &plan.rewrite);
             let Some(run) = runner.test(&edited, plan.rewrite.index)? else { return Ok(()) };
-            if run.failure.is_none() && !run.gaps.iter().any(Gap::is_undecided) {
+            if run.failure.is_none() && !run.gaps.iter().any(Finding::is_undecided) {
                 let server = &plan.server_name;
                 let message = format!(
                     "the checks pass even if the crash erases all data of {server}, so lost data would go unnoticed; \
                      after the restart, read what the load has written: from {{data}} on {server}, or with a request \
                      from a client to {server}"
                 );
-                let gap = Gap::warning(GapKind::NoEvidence, message);
+                let gap = Finding::new(Code::WeakSearch, message);
                 results.lock().expect("no thread panics with it").add_gaps([&gap]);
             }
             Ok(())

@@ -12,7 +12,7 @@ use std::time::Duration;
 use splitbrain_commands::{RunOptions, Script, ScriptOutcome, run_script};
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, receive_message, send_message};
 use splitbrain_core::base::{Incarnation, NodeName};
-use splitbrain_core::gap::MAY_NOT_REPEAT;
+use splitbrain_core::finding::MAY_NOT_REPEAT;
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::trace::{Observer, TraceHash};
 use splitbrain_orchestrator::{Interruption, RunLoops, Waits};

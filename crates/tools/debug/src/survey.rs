@@ -96,7 +96,7 @@ impl Survey {
                 "the run never reaches that point; it ends at {now}s, after line {line}"
             )));
         }
-        survey.hung_node = outcome.findings.first().and_then(|it| it.details.hung.first()).map(|thread| thread.node);
+        survey.hung_node = outcome.failures.first().and_then(|it| it.details.hung.first()).map(|thread| thread.node);
         survey.cut_at_point();
         Ok(survey)
     }

@@ -4,7 +4,7 @@ use std::fmt::{self, Display, Formatter};
 
 use splitbrain_diagram::{Drawing, DrawingSource};
 
-use crate::run::finding::{Finding, KIND_PANIC};
+use crate::run::finding::{KIND_PANIC, ScheduleFailure};
 use crate::shrink::Counterexample;
 
 /// What is wrong with a run.
@@ -26,8 +26,8 @@ impl Flaw {
 }
 
 #[doc(hidden)]
-impl From<Finding> for Flaw {
-    fn from(Finding { kind, text, .. }: Finding) -> Self {
+impl From<ScheduleFailure> for Flaw {
+    fn from(ScheduleFailure { kind, text, .. }: ScheduleFailure) -> Self {
         Self { kind, text }
     }
 }

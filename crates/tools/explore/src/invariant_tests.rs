@@ -29,7 +29,7 @@ use crate::failing_schedule::FailingSchedule;
 use crate::nemesis::machines::{draw_cluster, draw_schedule};
 use crate::plan::Plan;
 use crate::planted::{BUGS, COUNTS_LEARNERS};
-use crate::run::finding::{FailureCause, Finding, FirstFailure};
+use crate::run::finding::{FailureCause, FirstFailure, ScheduleFailure};
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_watched_schedule};
 use crate::shrink::Counterexample;
 
@@ -119,7 +119,7 @@ impl<S: ProtocolUnderTest> InvariantChecker<S> {
         }
         if let Err(InvariantViolation { invariant, found }) = check(self) {
             self.has_stopped = true;
-            self.found.note_at(Time(0), Finding::new(FailureCause::Check, &format!("{invariant:?}"), found));
+            self.found.note_at(Time(0), ScheduleFailure::new(FailureCause::Check, &format!("{invariant:?}"), found));
         }
     }
 

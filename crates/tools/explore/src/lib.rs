@@ -14,7 +14,7 @@
 //! 6. `nemesis` generates rapid faults that aim at messages. `episodes` generates lasting faults for programs.
 //!    `sweep` lists a fault of each kind for each call between programs.
 //! 7. `shrink` removes what a failing plan does not need.
-//! 8. `failing_schedule` has the form in which users of the library get a [`Finding`].
+//! 8. `failing_schedule` has the form in which users of the library get a [`ScheduleFailure`].
 //! 9. `search` runs many seeds and reports on them. `scope` is a bounded model checker.
 //!
 //! Deliberately missing: guidance by coverage for state machines. Schedules that continued earlier ones found bugs no sooner.
@@ -46,7 +46,7 @@ pub use faults::kinds::{FaultKind, FaultKinds};
 pub use nemesis::machines::{draw_schedule, script_of_seed};
 pub use nemesis::program::{ProgramSchedule, replay_prefix};
 pub use plan::{Plan, PlanLine, is_check};
-pub use run::finding::{FailureCause, Finding, FirstFailure, KIND_LIMIT_REACHED, KIND_NODE_FAULT};
+pub use run::finding::{FailureCause, FirstFailure, KIND_LIMIT_REACHED, KIND_NODE_FAULT, ScheduleFailure};
 pub use run::gaps::SearchGap;
 pub use run::live::{LiveRun, RunEnd};
 pub use run::load::{ExaminedData, LoadCounts};

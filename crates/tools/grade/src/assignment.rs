@@ -8,7 +8,7 @@ use splitbrain_commands::{
     Script, Statement, TABLE, check, client_programs, find_unmet_need, joined_nodes, parse_checked,
 };
 use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_golden::{ScenarioKind, SystemFile, compares_output, is_scenario, is_script, scripts_below};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
@@ -31,7 +31,7 @@ pub struct GradedScript {
     /// The directory of its golden files, if it has any.
     pub golden: Option<PathBuf>,
     /// A warning if the script seems to lack its golden files.
-    pub gap: Option<Gap>,
+    pub gap: Option<Finding>,
     /// The first words of the commands that `run` gives to servers and clients.
     pub programs: Vec<String>,
     /// Whether the script is a scenario.
@@ -98,7 +98,7 @@ pub fn read_scripts(
     if goldens.is_some() && scripts.iter().all(|script| script.golden.is_none()) {
         let message = "--snapshots has no directory for any script, so no golden file was compared; correct the path";
         for script in &mut scripts {
-            script.gap = Some(Gap::warning(GapKind::NoEvidence, message));
+            script.gap = Some(Finding::new(Code::NothingChecked, message));
         }
     }
     Ok(scripts)
@@ -200,7 +200,7 @@ fn read_script(
     let programs = programs.collect();
     let lacks_goldens = has_snapshots && goldens.is_some() && golden.is_none();
     let message = "the snapshots were not compared, because --snapshots has no directory for this script";
-    let gap = lacks_goldens.then(|| Gap::warning(GapKind::NoEvidence, message));
+    let gap = lacks_goldens.then(|| Finding::new(Code::GoldenFileMissing, message));
     Ok(GradedScript { name, points, text, golden, gap, programs, is_scenario: is_scenario(path) })
 }
 

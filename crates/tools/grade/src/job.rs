@@ -23,12 +23,12 @@ use splitbrain_container::{
     enter_own_mounts, follow_parent, is_refusal, node_command, refusal, send_configs,
 };
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{
     Death, Event, EventHeader, Interest, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
 };
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
-use splitbrain_golden::{Basis, GoldenComparison, RunOutput, compare_run, compares_transcript};
+use splitbrain_golden::{Basis, GoldenComparison, RunOutput, compare_run};
 use splitbrain_logs::exception_in_file;
 use splitbrain_os::children::end_in_words;
 use splitbrain_os::temporary::{TemporaryDirectory, full_file_system};
@@ -289,6 +289,7 @@ impl<'j> GradedRun<'j> {
             form: OutputForm::Transcript,
             snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::SkipRest,
+            has_golden_files: script.golden.is_some(),
             // Marks in real time would depend on the load of the machine.
             spawner: Box::new(nodes.with_time(TimeMode::Virtual).confined_by(Rc::clone(&boxes) as _)),
             interruption: interruption.clone(),
@@ -310,10 +311,7 @@ impl<'j> GradedRun<'j> {
             Box::new(snapshots.clone()),
             Box::new(monitor.clone()),
         ];
-        let mut outcome = run_script(&parsed, options, observers);
-        if script.golden.is_some() {
-            outcome.note_golden_file();
-        }
+        let outcome = run_script(&parsed, options, observers);
         let run =
             Self { script, parsed, boxes, outcome, transcript, printed, results, errors, snapshots, monitor, trace };
         Ok(if interruption.happened() { None } else { Some(run) })
@@ -334,13 +332,7 @@ impl<'j> GradedRun<'j> {
             GoldenComparison::Differs(difference) => return Ok(without_points(failed(&difference))),
         };
         let basis = Basis { checks: self.outcome.checks.clone(), golden_files };
-        let mut outcome = self.outcome.clone();
-        if let Some(golden) = &self.script.golden
-            && compares_transcript(golden)?
-        {
-            outcome.expect_missing_servers(&self.outcome.lines_without_server);
-        }
-        let mut gaps = self.gaps_of(&outcome);
+        let mut gaps = self.gaps_of(&self.outcome);
         gaps.extend(basis.gap());
         Ok(RunResult { grade: RunGrade::Passed, services: self.outcome.tested_services.clone(), gaps, basis })
     }
@@ -390,13 +382,17 @@ impl<'j> GradedRun<'j> {
     }
 
     /// Returns the worst gaps, unless the run has failed. They have no lines, because the teacher's file may be YAML.
-    fn gaps_of(&self, outcome: &ScriptOutcome) -> Vec<Gap> {
+    fn gaps_of(&self, outcome: &ScriptOutcome) -> Vec<Finding> {
         if outcome.verdict > Verdict::Undecided {
             return Vec::new();
         }
         let mut gaps: Vec<_> = outcome.gaps.iter().collect();
         gaps.sort_by_key(|gap| !gap.is_undecided());
-        let shown = |gap: &Gap| Gap::new(gap.kind, gap.impact, visible(&self.without_paths(&gap.message)));
+        let shown = |gap: &Finding| {
+            let mut shown = Finding::new(gap.code, visible(&self.without_paths(&gap.message)));
+            shown.severity = gap.severity;
+            shown
+        };
         gaps.into_iter().take(MAX_GAPS).map(shown).collect()
     }
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{NodeName, counted, decimal};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_diagram::visible;
 use splitbrain_golden::Basis;
 
@@ -44,7 +44,7 @@ pub struct ScriptMarks {
     /// The [services](RunResult::services) of all runs.
     pub services: BTreeSet<NodeName>,
     /// The [gaps](RunResult::gaps) of all runs.
-    pub gaps: BTreeSet<Gap>,
+    pub gaps: BTreeSet<Finding>,
     /// What the runs that passed have examined.
     pub basis: Basis,
 }
@@ -59,7 +59,7 @@ pub(super) struct RunResult {
     pub services: BTreeSet<NodeName>,
     /// What a run without a failure could not test.
     #[serde(default)]
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<Finding>,
     /// What the points rest on. Empty unless the run passed: how far a run gets before a limit depends on the machine.
     pub basis: Basis,
 }
@@ -125,7 +125,7 @@ impl Gradebook {
     }
 
     /// Returns the gaps of all submissions.
-    pub fn gaps(&self) -> impl Iterator<Item = &Gap> {
+    pub fn gaps(&self) -> impl Iterator<Item = &Finding> {
         self.submissions.iter().flat_map(|marks| &marks.scripts).flat_map(|script| &script.gaps)
     }
 
@@ -136,7 +136,7 @@ impl Gradebook {
         for marks in &self.submissions {
             for script in &marks.scripts {
                 for gap in &script.gaps {
-                    let group = groups.entry((&script.name, gap.kind, gap.impact));
+                    let group = groups.entry((&script.name, gap.kind, gap.severity));
                     let (_, _, names) = group.or_insert((gap, &marks.name, BTreeSet::new()));
                     names.insert(&marks.name);
                 }

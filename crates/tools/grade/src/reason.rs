@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use splitbrain_commands::{ProgramFailure, ScriptFinding, ScriptOutcome};
+use splitbrain_commands::{ProgramFailure, ScriptFailure, ScriptOutcome};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::trace::{Exhibit, StopReason};
 use splitbrain_diagram::{
@@ -37,7 +37,7 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, ends: &ProgramE
     let (headline, is_stop) = (finding.headline(diagram), finding.line.is_none());
     // The exceptions of other nodes are mostly consequences: their connections to this one fail.
     if let Some(exit) =
-        outcome.findings.first().filter(|first| !is_stop && first.program == Some(ProgramFailure::Exited))
+        outcome.failures.first().filter(|first| !is_stop && first.program == Some(ProgramFailure::Exited))
     {
         let log: Vec<_> = log_lines(exit).collect();
         return headline + &last_output(&log.join("\n"));
@@ -57,7 +57,7 @@ pub(super) fn reason(outcome: &ScriptOutcome, diagram: &Diagram, ends: &ProgramE
     if is_stop {
         return stop_in_words(outcome.stopped.as_deref().unwrap_or(&headline), outcome);
     }
-    if let Some(cause) = outcome.findings.first().and_then(|finding| finding.cause.clone()) {
+    if let Some(cause) = outcome.failures.first().and_then(|finding| finding.cause.clone()) {
         return cause;
     }
     if let Some(loss) = finding.unrepaired_loss(diagram) {
@@ -82,14 +82,14 @@ fn console_context(outcome: &ScriptOutcome, finding: &DrawnFinding, ends: &Progr
     if let Some(client) = ends.exited_client {
         return Some(format!("; {client} had exited"));
     }
-    let lines: Vec<_> = log_lines(outcome.findings.first()?).filter(|line| !line.trim().is_empty()).collect();
+    let lines: Vec<_> = log_lines(outcome.failures.first()?).filter(|line| !line.trim().is_empty()).collect();
     let [.., before, last] = lines[..] else { return None };
     Some(format!("; last lines: \"{before}\", \"{last}\""))
 }
 
 /// Returns the lines of a program's output that are evidence of a finding.
-fn log_lines(finding: &ScriptFinding) -> impl Iterator<Item = &str> {
-    finding.evidence.iter().filter_map(|line| line.strip_prefix("| "))
+fn log_lines(finding: &ScriptFailure) -> impl Iterator<Item = &str> {
+    finding.finding.evidence.iter().filter_map(|line| line.strip_prefix("| "))
 }
 
 /// Returns the first line of the reason why a run was stopped. Of a node that died the last line of its log follows,

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::gap::Impact;
+use splitbrain_core::finding::Code;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskModel, DiskOperation};
 use splitbrain_files::{Actor, SurvivedFault, SurvivorRead, is_in_cache};
 use splitbrain_os::file_content::FileContent;
@@ -42,7 +42,7 @@ pub struct RecoveredFile {
     /// The kind of the crash.
     pub fault: SurvivedFault,
     /// What that means for the test.
-    pub impact: Impact,
+    pub code: Code,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -210,6 +210,6 @@ impl OutsideFiles {
             content: FileContent::of(access),
             ended_pids: &self.crashed_pids,
         };
-        Some(RecoveredFile { impact: read.impact()?, fault, path: file.path.clone() })
+        Some(RecoveredFile { code: read.code()?, fault, path: file.path.clone() })
     }
 }

@@ -16,7 +16,7 @@
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use splitbrain_core::gap::Impact;
+use splitbrain_core::finding::Code;
 use splitbrain_os::file_content::FileContent;
 
 /// A correct server reads its old lock file to see whether another instance runs.
@@ -84,16 +84,16 @@ impl<'r> SurvivorRead<'r> {
 
     /// Returns what the read means for the test, or `None` if it is harmless.
     #[must_use]
-    pub fn impact(&self) -> Option<Impact> {
+    pub fn code(&self) -> Option<Code> {
         if !self.is_of_own_file() || !self.may_be_data() {
             return None;
         }
         Some(match self.fault {
-            SurvivedFault::CrashBeforeSync => Impact::LaterChecks,
+            SurvivedFault::CrashBeforeSync => Code::DataOutsideDisk,
             // The result holds, but no disk fault can reach the file.
-            SurvivedFault::CrashAfterSync => Impact::Warning,
+            SurvivedFault::CrashAfterSync => Code::FileOutsideDisk,
             // A server may be meant to restore its data from an archive of its own.
-            SurvivedFault::Wipe => Impact::Warning,
+            SurvivedFault::Wipe => Code::FileOutsideDisk,
         })
     }
 
@@ -136,13 +136,16 @@ mod tests {
     use super::SurvivedFault::{CrashAfterSync, CrashBeforeSync, Wipe};
     use super::*;
 
-    const FAULTS: [(SurvivedFault, Impact); 3] =
-        [(CrashBeforeSync, Impact::LaterChecks), (CrashAfterSync, Impact::Warning), (Wipe, Impact::Warning)];
+    const FAULTS: [(SurvivedFault, Code); 3] = [
+        (CrashBeforeSync, Code::DataOutsideDisk),
+        (CrashAfterSync, Code::FileOutsideDisk),
+        (Wipe, Code::FileOutsideDisk),
+    ];
 
     #[track_caller]
     fn assert_after_each_fault(read: SurvivorRead<'_>, is_gap: bool) {
-        for (fault, impact) in FAULTS {
-            assert_eq!(SurvivorRead { fault, ..read }.impact(), is_gap.then_some(impact), "{fault:?}: {read:?}");
+        for (fault, code) in FAULTS {
+            assert_eq!(SurvivorRead { fault, ..read }.code(), is_gap.then_some(code), "{fault:?}: {read:?}");
         }
     }
 

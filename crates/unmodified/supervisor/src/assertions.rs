@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::assertion::{AssertionOutput, AssertionReport, AssertionResult, SDK_BANNER};
 use splitbrain_core::wire::supervisor::Observation;
 
@@ -24,8 +24,8 @@ pub struct AssertionFiles {
     /// In the order in which they were opened.
     files: Vec<(Rc<Substitute>, LineCursor)>,
     reported: BTreeSet<(String, AssertionResult)>,
-    /// One gap of each impact is enough.
-    reported_gaps: BTreeSet<Impact>,
+    /// One gap of each code is enough.
+    reported_gaps: BTreeSet<Code>,
     /// `None` until the file is opened.
     output: Option<AssertionOutput>,
     reported_output: Option<AssertionOutput>,
@@ -94,7 +94,7 @@ impl AssertionFiles {
         });
         if has_lost_line {
             self.report_gap(
-                Impact::Undecided,
+                Code::AssertionUnreadable,
                 "closed the file of assertions in the middle of a line; write each line whole",
             );
         }
@@ -106,7 +106,7 @@ impl AssertionFiles {
                 Err(why) => {
                     let remedy = "write one JSON object of at most 16 MiB per line (`master help manual assertions`)";
                     self.report_gap(
-                        Impact::Undecided,
+                        Code::AssertionUnreadable,
                         &format!("wrote an assertion that cannot be read ({why}); {remedy}"),
                     );
                 }
@@ -120,15 +120,15 @@ impl AssertionFiles {
         if self.reported.len() >= limit && !self.reported.contains(&key) {
             // Violations have room of their own, so the verdict does not depend on what is dropped.
             let cause = format!("reported more than {MAX_RESULTS} different assertions, so only violations count now");
-            self.report_gap(Impact::Warning, &format!("{cause}; put values into `details`, not `message`"));
+            self.report_gap(Code::TooManyAssertions, &format!("{cause}; put values into `details`, not `message`"));
         } else if self.reported.insert(key) {
             self.unreported.push(Observation::Assertion(report));
         }
     }
 
-    fn report_gap(&mut self, impact: Impact, what: &str) {
-        if self.reported_gaps.insert(impact) {
-            let gap = Gap::new(GapKind::UnreadableAssertion, impact, format!("{} {what}", self.node_name));
+    fn report_gap(&mut self, code: Code, what: &str) {
+        if self.reported_gaps.insert(code) {
+            let gap = Finding::new(code, format!("{} {what}", self.node_name));
             self.unreported.push(Observation::Gap(gap));
         }
     }

@@ -6,7 +6,7 @@ use std::io;
 use nix::libc;
 use nix::sys::signal::{self, kill};
 use splitbrain_container::WENT_INTO_BACKGROUND;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::supervisor::{SupervisorEvent, crash_signal};
 
 use crate::ids::Pid;
@@ -60,7 +60,7 @@ impl Supervisor {
                 "the main process of {node} has no handler for the stop signal, so its other processes were killed \
                  without one; if it is a start script, let it `exec` the server"
             );
-            self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
+            self.unreported_gaps.push(Finding::new(Code::NoStopHandler, message));
         }
         self.signal_each(rest, Signal::SIGKILL)?;
         Ok(true)

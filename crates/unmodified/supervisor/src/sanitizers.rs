@@ -10,7 +10,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use memchr::memmem;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_logs::scan_for_sanitizer_reports;
 
 use crate::code::sections::read_section;
@@ -30,7 +30,7 @@ const NO_LEAK_CHECK: &str = "a program asks for leak detection, which does not w
 #[derive(Default)]
 pub struct NodeSanitizers {
     known: BTreeSet<String>,
-    pub unreported: Vec<Gap>,
+    pub unreported: Vec<Finding>,
     /// By device, inode and time of the last change.
     files: BTreeMap<(u64, u64, [i64; 2]), SanitizerStrings>,
 }
@@ -56,7 +56,7 @@ impl NodeSanitizers {
 
     fn add(&mut self, message: String) {
         if self.known.len() < MAX_WARNINGS && self.known.insert(message.clone()) {
-            self.unreported.push(Gap::warning(GapKind::Sanitizer, message));
+            self.unreported.push(Finding::new(Code::SanitizerLimit, message));
         }
     }
 

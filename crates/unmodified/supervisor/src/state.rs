@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::node_options::NodeOptions;
 use splitbrain_sys::arch::TraceeMode;
 
@@ -91,7 +91,7 @@ pub struct Supervisor {
     pub disk: Option<Disk>,
     /// `None` if there was no wipe, or once a warning about it has been reported.
     pub last_wipe: Option<Wipe>,
-    pub unreported_gaps: Vec<Gap>,
+    pub unreported_gaps: Vec<Finding>,
     /// `None` if the node has real namespaces, or needs none.
     pub namespaces: Option<EmulatedNamespaces>,
     /// The ids with which the program and commands start, if they are emulated and can change.

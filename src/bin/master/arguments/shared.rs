@@ -6,7 +6,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use splitbrain_checker::workload::{ConsistencyModel, WORKLOADS};
 use splitbrain_core::base::{Span, SystemError, limits, whole_units};
-use splitbrain_core::gap::WarningPolicy;
+use splitbrain_core::finding::VerdictPolicy;
 use splitbrain_orchestrator::Interruption;
 use splitbrain_process::{TimeMode, WallLimit};
 use splitbrain_script::Assignment;
@@ -72,8 +72,8 @@ pub struct WarningOptions {
 }
 
 impl WarningOptions {
-    pub fn policy(self) -> WarningPolicy {
-        if self.deny_warnings { WarningPolicy::Deny } else { WarningPolicy::Allow }
+    pub fn policy(self) -> VerdictPolicy {
+        VerdictPolicy { denies_warnings: self.deny_warnings, ..VerdictPolicy::default() }
     }
 }
 

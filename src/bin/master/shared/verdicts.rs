@@ -1,14 +1,14 @@
 //! Turns warnings and errors into the verdict that decides the exit code, and tells the user why.
 
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
-use splitbrain_core::gap::{Gap, verdict_with};
+use splitbrain_core::finding::{Finding, decide};
 
 use crate::arguments::WarningOptions;
 use crate::shared::output::tell;
 
 /// Returns the final verdict, and says so if only --deny-warnings makes it a failure.
-pub fn conclude<'g>(verdict: Verdict, gaps: impl IntoIterator<Item = &'g Gap>, options: WarningOptions) -> Verdict {
-    let concluded = verdict_with(verdict, gaps, options.policy());
+pub fn conclude<'g>(verdict: Verdict, gaps: impl IntoIterator<Item = &'g Finding>, options: WarningOptions) -> Verdict {
+    let concluded = decide(gaps, Some(verdict), options.policy());
     if concluded == Verdict::Failed && verdict == Verdict::Passed {
         tell("failed: there are warnings, and --deny-warnings is set");
     }

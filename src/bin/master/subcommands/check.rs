@@ -12,7 +12,7 @@ use splitbrain_checker::workload::{ConsistencyModel, MODELS, SavedWorkload, drop
 use splitbrain_container::follow_parent;
 use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, Verdict};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_golden::looks_like_script;
 use splitbrain_orchestrator::Interruption;
 use splitbrain_record::{HISTORY, TRACE};
@@ -53,7 +53,7 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
         drop((checking, limit));
         let Some(judged) = judged else { return Ok(Verdict::Interrupted) };
         for warning in judged.warnings {
-            let gap = Gap::warning(GapKind::Other, warning);
+            let gap = Finding::new(Code::IrregularHistory, warning);
             tell(gap.in_script(&name));
             gaps.push(gap);
         }

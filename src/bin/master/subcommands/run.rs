@@ -16,6 +16,7 @@ use splitbrain_console::colour::{has_colours, run_output, standard_error, transc
 use splitbrain_console::{prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted, shell_word};
+use splitbrain_core::finding::VerdictPolicy;
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
 use splitbrain_orchestrator::{Interruption, RunError};
@@ -179,15 +180,15 @@ fn run_parsed(
         }
         let outcome = run_script(&script, options, observers);
         after_run(&recording.record.nodes())?;
-        if let Some(violation) = &outcome.forbidden_response {
-            let label = if arguments.strict { "failed" } else { "warning" };
-            tell(format_args!("{label}: {}", violation.replace('\n', "\n  ")));
-        }
         recording.outcome.set(Some(outcome.clone()));
         if let Some(unanswered) = &outcome.unanswered {
             tell(format_args!("{UNANSWERED}{unanswered}"));
         }
-        Ok(conclude(outcome.verdict_under(arguments.strict), &outcome.gaps, arguments.warnings))
+        Ok(conclude(
+            outcome.verdict_under(VerdictPolicy { is_strict: arguments.strict, ..VerdictPolicy::default() }),
+            &outcome.gaps,
+            arguments.warnings,
+        ))
     })
 }
 
@@ -456,6 +457,7 @@ fn options(invocation: Invocation<'_>, recording: &Recording) -> RunOptions {
         form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
         snapshots: if compares_snapshots { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
         on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
+        has_golden_files: false,
         spawner: spawner(arguments.in_process, || {
             processes(nodes, &arguments.limits, &interruption)
                 .with_time(arguments.time)

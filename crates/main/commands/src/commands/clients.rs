@@ -1,7 +1,7 @@
 //! Commands of clients: `joinClient` and `leave`.
 
 use splitbrain_core::base::{NodeKind, NodeName};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
@@ -54,7 +54,7 @@ impl Command for JoinClient {
         if is_moved && has_typed_operations(experiment, client) {
             let message =
                 format!("`joinClient` cannot move {client}, whose program chooses its server; type a line at it");
-            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
+            experiment.report(Finding::new(Code::CommandIgnored, message))?;
         }
         // The cut is cleared even if the server is dead, so that the link is open when the server restarts.
         let was_cut = experiment.cluster.mend_both_ways(client, server);
@@ -138,7 +138,7 @@ impl Command for Leave {
             let client = self.client;
             let message =
                 format!("`leave` had no effect: {client} opens its own connections; use `isolate {client}` instead");
-            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
+            experiment.report(Finding::new(Code::CommandIgnored, message))?;
         }
         // The client's process stays alive. If it ended, an operation in progress could not be told from one that is
         // never answered.

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use splitbrain_core::base::{NamedService, NodeName, Span, SystemError, limits};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wire::control::{PreVoteMode, ProtocolOptions, ReadMode};
 use splitbrain_core::wording::RunWarning;
@@ -234,7 +234,7 @@ impl Command for Cluster {
         if self.timeout.is_some() && servers.iter().any(|server| experiment.cluster.runs_foreign_program(*server)) {
             let message =
                 "`timeout` reaches only servers that use the node protocol; remove it, and configure your program";
-            experiment.report_gap(Gap::new(GapKind::NoEffect, Impact::Undecided, message))?;
+            experiment.report(Finding::new(Code::TimeoutNotApplied, message))?;
         }
         let mut next_servers = servers.iter().cycle();
         for client in clients {

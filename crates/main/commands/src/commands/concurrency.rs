@@ -11,7 +11,7 @@ use splitbrain_script::{
 use crate::command::{Command, CommandFacts, Statement};
 use crate::commands::expected_results::{require, requirement_of};
 use crate::commands::operations::{
-    await_answer, await_next, has_failed, operation_command, report_answer, submit, warn_of_error,
+    await_answer, await_next, explain_failed_write, has_failed, operation_command, report_answer, submit,
 };
 use crate::commands::programs::{Exec, await_end, report_commands, report_failure};
 use crate::execution::{execute, run_triggered_commands, settle};
@@ -60,7 +60,7 @@ impl Command for Async {
             experiment.operations.named.insert(self.name.clone(), NamedOperation::AtNodes(started));
             return Ok(());
         }
-        let command = operation_command(nested);
+        let command = operation_command(experiment, nested);
         let ticket = submit(experiment, command.client, command.operation.clone())?;
         experiment.operations.named.insert(self.name.clone(), NamedOperation::Pending(ticket, command));
         Ok(())
@@ -355,18 +355,16 @@ fn report_unawaited(
 ) -> Result<(), RunError> {
     experiment.set_failed_operation(ticket);
     if !command.is_expected_to_time_out {
-        experiment.note_completion(command, completion);
+        experiment.note_completion(command, completion)?;
     }
     if has_failed(command, completion) {
         experiment.note_failure();
     }
     let has_timed_out_as_expected = command.is_expected_to_time_out && !completion.is_answered();
     match (&command.operation, completion) {
-        (Operation::Get { .. }, _) if has_timed_out_as_expected || experiment.expects_failure() => {
-            experiment.note_result(&RunWarning::ResultNotAwaited(name), "")
-        }
+        (Operation::Get { .. }, _) if has_timed_out_as_expected || experiment.expects_failure() => Ok(()),
         (Operation::Get { .. }, _) => experiment.warn(&RunWarning::ResultNotAwaited(name)),
-        (_, Completion::Error(error)) => warn_of_error(experiment, ticket, command, error),
+        (_, Completion::Error(error)) => explain_failed_write(experiment, ticket, command, error),
         (_, Completion::Ok(_)) => Ok(()),
     }
 }

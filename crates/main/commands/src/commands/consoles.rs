@@ -46,7 +46,7 @@ impl Command for TypeLine {
                 experiment.refuse(&RunWarning::InputForPaused(node))?;
             } else if !experiment.cluster.type_line(node, &self.text)? {
                 experiment.note_failure();
-                experiment.report_finding(&CommandFailure::NoConsole(node))?;
+                experiment.report_failure(&CommandFailure::NoConsole(node))?;
             }
         }
         handle_node_exits(experiment)

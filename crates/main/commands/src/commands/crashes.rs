@@ -114,9 +114,9 @@ impl Command for Crash {
             if scheduled.is_none() && !experiment.cluster.is_alive(server) {
                 experiment.refuse(&RunWarning::AlreadyDead(server))?;
             } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
-                experiment.report_finding(&failure)?;
+                experiment.report_failure(&failure)?;
             } else if let Some(point) = &scheduled {
-                let replaced = experiment.cluster.schedule_crash(server, point.clone(), line);
+                let replaced = experiment.cluster.schedule_crash(server, point.clone(), line, experiment.is_optional());
                 experiment.warn_of_unused(replaced)?;
             } else {
                 crash_now(experiment, server, at_call)?;
@@ -164,6 +164,7 @@ impl Command for Crash {
     fn facts(&self) -> CommandFacts<'_> {
         CommandFacts {
             needs_own_line: matches!(self.point, Some(CrashSchedule::AtCall(_))).then_some("at call"),
+            sets_state: self.point.is_none(),
             fault: self.point.is_none().then_some(ScriptedFault::CrashNow),
             ..CommandFacts::default()
         }

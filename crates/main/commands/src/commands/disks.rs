@@ -108,7 +108,7 @@ impl Command for Disk {
             if fault == DiskFault::Wipe && experiment.cluster.runs_program(server) {
                 experiment.refuse(&RunWarning::StillAlive(server))?;
             } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
-                experiment.report_finding(&failure)?;
+                experiment.report_failure(&failure)?;
             } else {
                 let cluster = &mut experiment.cluster;
                 let line = statement.place.line;
@@ -174,7 +174,7 @@ impl Disk {
     fn sync(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for server in resolve_targets(experiment, statement, &self.servers, |_, _| true)? {
             match self.obstacle(&experiment.cluster, server) {
-                Some(failure) => experiment.report_finding(&failure)?,
+                Some(failure) => experiment.report_failure(&failure)?,
                 None => experiment.cluster.sync_disk(server)?,
             }
         }

@@ -1,7 +1,7 @@
 //! Reads the state of any program for a snapshot, with a command that prints it.
 
 use splitbrain_core::base::{NodeName, limits};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::assertion::without_sdk_banner;
 
 use crate::command::Statement;
@@ -48,11 +48,11 @@ pub fn dump_all(
     }
     if started.tickets.is_empty() {
         let message = "the snapshot captures nothing, because no server can run its command";
-        experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+        experiment.report(Finding::new(Code::EmptySnapshot, message))?;
     } else if are_empty {
         // The stores may really be empty.
         let message = "the command of the snapshot has printed nothing to standard output on any server";
-        experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+        experiment.report(Finding::new(Code::SilentSnapshot, message))?;
     }
     Ok(dumps)
 }
@@ -73,7 +73,7 @@ fn dump_of(
     if ended.is_truncated {
         let server = experiment.render(server);
         let message = format!("the command of the snapshot has printed more than 1 MiB on {server}; {SHORTEN_OUTPUT}");
-        experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Undecided, message))?;
+        experiment.report(Finding::new(Code::TruncatedState, message))?;
         return Ok(Inspected::NotShown);
     }
     let output = without_sdk_banner(&ended.output);

@@ -1,7 +1,7 @@
 //! `intercept`: injects a fault at one call between two programs.
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_orchestrator::{CallParty, CallTrap, RunError};
 use splitbrain_proxy::ReplyKind;
 use splitbrain_script::{
@@ -80,11 +80,17 @@ impl Command for Intercept {
         };
         if let Some(obstacle) = self.obstacle(experiment, &trap) {
             experiment.note_failure();
-            return experiment.report_gap(Gap::new(GapKind::NoEffect, Impact::Undecided, obstacle));
+            return experiment.report(Finding::new(Code::InterceptImpossible, obstacle));
         }
         let duration = self.time.or(fault.duration).unwrap_or_default();
         experiment.cluster.set_call_trap(experiment.intercepts.commands.len(), trap);
-        experiment.intercepts.commands.push(InterceptCommand { line: statement.place.line, fault, duration });
+        let is_optional = experiment.is_optional();
+        experiment.intercepts.commands.push(InterceptCommand {
+            line: statement.place.line,
+            is_optional,
+            fault,
+            duration,
+        });
         Ok(())
     }
 

@@ -1,7 +1,6 @@
 //! `role`, and how the master finds the leader among servers that do not report their role.
 
 use splitbrain_core::base::{NodeName, limits};
-use splitbrain_core::gap::Impact;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError};
 use splitbrain_protocols::Consistency;
@@ -106,7 +105,7 @@ fn run_at_each(experiment: &mut Experiment, servers: &[NodeName], command: &[Str
         let spec = CommandSpec { words: command, kind: CommandKind::Plain, limit: limits::COMMAND };
         let ended = run_at(experiment, server, spec)?;
         if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
-            experiment.report_gap(not_found(&command.join(" "), Impact::Undecided))?;
+            experiment.report(not_found(&command.join(" ")))?;
         }
         let has_exited = ended.as_ref().is_some_and(|ended| matches!(ended.end, CommandEnd::Exited(_)));
         if !has_exited {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NodeName, Span, beginning, limits};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::CommandFailure;
@@ -295,6 +296,6 @@ fn describe_outage(
         }
     }
     let problems = vec![Problem::of(events, text.clone())];
-    let frozen = format!("no service: {missing} within {limit}");
-    CheckViolation::Property(RenderedViolation { kind: FailureKind::Command, text: text + &evidence, frozen, problems })
+    let finding = Finding::new(Code::NoService, text + &evidence);
+    CheckViolation::Property(RenderedViolation { finding, kind: FailureKind::Command, problems })
 }

@@ -25,7 +25,7 @@ pub(super) fn set_fault(
     change_links(experiment, statement, links, unchanged, &|cluster, links| cluster.set_link_fault(links, id, &rule))
 }
 
-/// Sets a fault for a random part of the messages that a command names. `what` is the name of the fault in the warning, and is frozen.
+/// Sets a fault for a random part of the messages that a command names. `what` is the name of the fault in the note.
 fn set_random_fault(
     experiment: &mut Experiment,
     statement: &Statement,

@@ -1,8 +1,7 @@
 //! Operations of clients, from the command to the answer: `put`, `get` and `cas`.
 
-use splitbrain_checker::history::MISMATCHES;
 use splitbrain_core::base::{NodeKind, NodeName, Time};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, printed};
@@ -36,7 +35,7 @@ impl Command for Put {
             details: "Under the gossip protocol, a put completes when one server has accepted it. Under a consensus \
                       protocol, a put completes when a majority has committed it. A successful put prints nothing in a \
                       script, and prints `success` at the interactive prompt of a standalone `client`. If the client \
-                      is not connected to any server, or if the put times out, a warning is printed.",
+                      is not connected to any server, or if the put times out, a note is printed.",
             example: "put c1 color blue",
             scripts: &[
                 "gossip/put-goes-to-the-neighbours-at-once",
@@ -136,7 +135,7 @@ impl Command for CompareAndSwap {
 /// Executes an operation and prints its answer. In a `par` block the answer is awaited only after all lines have
 /// started.
 fn run_operation(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-    let command = operation_command(statement);
+    let command = operation_command(experiment, statement);
     let ticket = submit(experiment, command.client, command.operation.clone())?;
     if let Some(buffer) = &mut experiment.reports.buffer {
         buffer.push(BufferedOutput::Answer(ticket, command));
@@ -147,7 +146,7 @@ fn run_operation(experiment: &mut Experiment, statement: &Statement) -> Result<(
 }
 
 /// Returns the operation of a statement. Its command must have the phase [`Phase::Operation`].
-pub fn operation_command(statement: &Statement) -> OperationCommand {
+pub fn operation_command(experiment: &Experiment, statement: &Statement) -> OperationCommand {
     let (client, operation) = statement.action.operation().expect("such a command has one");
     OperationCommand {
         client,
@@ -155,6 +154,7 @@ pub fn operation_command(statement: &Statement) -> OperationCommand {
         line: statement.place.line,
         text: statement.canonical(),
         is_at_console: statement.console.is_some(),
+        is_optional: experiment.is_optional() || statement.is_optional,
         is_expected_to_time_out: false,
     }
 }
@@ -174,7 +174,7 @@ pub fn submit(
             "`{}` was written only without its punctuation, so the command fails in any case; remove that",
             quoted(&word)
         );
-        experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+        experiment.report(Finding::new(Code::MisquotedWord, message))?;
     }
     let operation = if experiment.cluster.capabilities(client).network { with_texts(&operation) } else { operation };
     experiment.note_submission(client, &operation);
@@ -253,7 +253,6 @@ pub fn report_answer(
     completion: &Completion,
     prefix: &str,
 ) -> Result<(), RunError> {
-    experiment.note_completion(command, completion);
     experiment.set_failed_operation(ticket);
     if has_failed(command, completion) {
         experiment.note_failure();
@@ -265,13 +264,11 @@ pub fn report_answer(
         (_, Completion::Error(error)) => experiment.transcribe(&format!("{prefix}{}", error.code.err_name()))?,
     }
     match completion {
-        Completion::Error(error) if !command.is_get() => warn_of_error(experiment, ticket, command, error),
-        Completion::Error(error) => explain_failed_read(experiment, ticket, command, error),
-        Completion::Ok(_) => {
-            experiment.operations.written.note(&command.operation);
-            Ok(())
-        }
+        Completion::Error(error) if !command.is_get() => explain_failed_write(experiment, ticket, command, error)?,
+        Completion::Error(error) => explain_failed_read(experiment, ticket, command, error)?,
+        Completion::Ok(_) => experiment.operations.written.note(&command.operation),
     }
+    experiment.note_completion(command, completion)
 }
 
 /// Returns whether an operation has failed in the sense of `must` and `!`.
@@ -291,8 +288,8 @@ pub fn printed_value(completion: &Completion) -> String {
     }
 }
 
-/// Warns of a write that failed, or whose result is unknown, unless the command must fail.
-pub fn warn_of_error(
+/// Notes a write that failed, or whose result is unknown, unless the command must fail.
+pub fn explain_failed_write(
     experiment: &mut Experiment,
     ticket: OperationTicket,
     command: &OperationCommand,
@@ -301,37 +298,22 @@ pub fn warn_of_error(
     if experiment.expects_failure() {
         return Ok(());
     }
-    let quoted_command = quoted(&command.text);
-    // The text may come from a user's own server, which may leave it out.
-    let warning = match (error.code == ErrorCode::TIMEOUT, error.text.as_str()) {
-        (true, "") => RunWarning::WriteTimedOutWithCode(quoted_command, error.code.name()),
-        (true, text) => RunWarning::WriteTimedOut(quoted_command, quoted(text)),
-        (false, text) if !error.code.is_definite() => {
-            let code = error.code.name();
-            let reason = if text.is_empty() { format!("the server answered {code}") } else { quoted(text) };
-            RunWarning::WriteFailedIndefinitely(quoted_command, reason, code)
-        }
-        (false, "") => RunWarning::WriteFailedWithCode(quoted_command, error.code.name()),
-        (false, text) => RunWarning::WriteFailed(quoted_command, quoted(text)),
+    let reason = match (error.text.as_str(), error.code) {
+        // A user's own server may leave the text out.
+        ("", code) => format!("the server returned {}", code.name()),
+        (text, ErrorCode::TIMEOUT | ErrorCode::NO_SERVER) => quoted(text),
+        (text, code) => format!("the error was {} ({})", code.name(), quoted(text)),
     };
+    let result = if error.code.is_definite() { RunWarning::WriteFailed } else { RunWarning::WriteUncertain };
+    let finding = experiment.describe(|| result(quoted(&command.text), reason).finding());
     let details = printed::explain_look_alike(&command.operation, error.code, &experiment.operations.written);
-    // With a value that only looks like the stored one, the script probably means something else.
-    let is_lost_race = details.is_none() && is_mismatch(&command.operation, error.code);
-    let details = details.or_else(|| how_to_reconnect(experiment, command.client, error.code));
-    let details = details.unwrap_or_default();
-    if is_lost_race || command.is_expected_to_time_out && error.code == ErrorCode::TIMEOUT {
-        return experiment.note_result(&warning, &details);
-    }
-    if error.code == ErrorCode::NO_SERVER {
-        experiment.judge.note_missing_server(experiment.current_line());
-    }
-    let explanation = explain_unless_required(experiment, ticket, error.code);
-    experiment.warn_with_explanation(&warning, &details, &explanation)
-}
-
-/// Returns whether a compare-and-set has found another value, or none.
-fn is_mismatch(operation: &Operation, code: ErrorCode) -> bool {
-    matches!(operation, Operation::Cas { .. }) && MISMATCHES.contains(&code)
+    let details = details.or_else(|| how_to_reconnect(experiment, command.client, error.code)).unwrap_or_default();
+    let explanation = if command.is_expected_to_time_out {
+        Vec::new()
+    } else {
+        explain_unless_required(experiment, ticket, error.code)
+    };
+    experiment.report_with(finding, &details, &explanation)
 }
 
 /// Explains a timeout. After `must`, the failure does that.
@@ -343,8 +325,7 @@ fn explain_unless_required(experiment: &mut Experiment, ticket: OperationTicket,
     }
 }
 
-/// Says on standard error why a `get` has printed an error, unless the command must fail. Golden files have nothing of
-/// this. A script may print a timeout on purpose, so only a client without a server is worth a warning.
+/// Says on standard error why a `get` has printed an error, unless the command must fail.
 fn explain_failed_read(
     experiment: &mut Experiment,
     ticket: OperationTicket,
@@ -357,8 +338,7 @@ fn explain_failed_read(
     let get = quoted(&command.text);
     if let Some(advice) = how_to_reconnect(experiment, command.client, error.code) {
         let text = format!("`{get}` failed: the client is not connected to any server; {advice}");
-        experiment.judge.note_missing_server(experiment.current_line());
-        return experiment.report_gap(Gap::warning(GapKind::Other, text));
+        return experiment.report(Finding::new(Code::ReadFailed, text));
     }
     // The other errors of built-in servers say all with their names.
     let has_own_text = experiment.cluster.capabilities(command.client).network && !error.text.is_empty();
@@ -369,7 +349,7 @@ fn explain_failed_read(
     }
     let explanation = explain_unless_required(experiment, ticket, error.code);
     let result = if has_own_text { format!("failed: {}", quoted(&error.text)) } else { "timed out".to_owned() };
-    experiment.print_note(&format!("`{get}` {result}"), &explanation)
+    experiment.report_with(Finding::new(Code::ReadFailed, format!("`{get}` {result}")), "", &explanation)
 }
 
 fn how_to_reconnect(experiment: &Experiment, client: NodeName, code: ErrorCode) -> Option<String> {

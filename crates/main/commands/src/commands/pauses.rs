@@ -3,7 +3,7 @@
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{CommandInfo, Servers, arguments};
 
-use crate::command::{Command, Statement};
+use crate::command::{Command, CommandFacts, Statement};
 use crate::roles::resolve_targets;
 use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
@@ -42,6 +42,10 @@ impl Command for Pause {
         }
         Ok(())
     }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { sets_state: true, ..CommandFacts::default() }
+    }
 }
 
 arguments! {
@@ -73,5 +77,9 @@ impl Command for Resume {
             }
         }
         Ok(())
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { sets_state: true, ..CommandFacts::default() }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Span, limits};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_logs::last_output;
@@ -62,7 +62,12 @@ impl Command for Exec {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NETWORK, may_write_keys: true, ..CommandFacts::default() }
+        CommandFacts {
+            needs: NodeNeeds::NETWORK,
+            may_write_keys: true,
+            checks_exit_code: true,
+            ..CommandFacts::default()
+        }
     }
 }
 
@@ -109,7 +114,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
                 "`{}` printed more than 1 MiB on {node}, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
                 quoted(&started.command)
             );
-            experiment.report_gap(Gap::warning(GapKind::TruncatedOutput, message))?;
+            experiment.report(Finding::new(Code::TruncatedOutput, message))?;
         }
         report_failure(experiment, node, started, &ended)?;
         if node.is_server() {
@@ -148,13 +153,12 @@ pub fn report_failure(
     }
     // A program that is missing fails with or without a fault, so it must not pass silently as an expected failure.
     if ended.was_not_found() && (is_excused || experiment.expects_failure()) {
-        let impact = if is_excused { Impact::Warning } else { Impact::Undecided };
-        experiment.report_gap(not_found(&started.command, impact))?;
+        experiment.report(not_found(&started.command))?;
     } else if is_excused_load {
         warn_of_excused_load(experiment, &failure, started.source.0)?;
     }
     if is_excused {
-        return experiment.fail_as_expected(|| failure.frozen());
+        return experiment.fail_as_expected(|| failure.finding());
     }
     experiment.conclude("exec", failure.into())?;
     // The failure itself quotes the last line.
@@ -174,16 +178,16 @@ fn warn_of_excused_load(experiment: &mut Experiment, failure: &CommandFailure, l
     experiment.judge.excuse_load();
     let failure = experiment.render(failure);
     let message = format!("load has failed after a fault, so later checks may have had less to examine: {failure}");
-    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message).at(line))
+    experiment.report(Finding::new(Code::LoadFailed, message).at(line))
 }
 
 /// Returns the gap of a command that could not be started.
-pub fn not_found(command: &str, impact: Impact) -> Gap {
+pub fn not_found(command: &str) -> Finding {
     let message = format!(
         "`{}` failed only because a program or script could not be started; check its name, path and imports",
         quoted(command)
     );
-    Gap::new(GapKind::NoEvidence, impact, message)
+    Finding::new(Code::ProgramNotFound, message)
 }
 
 arguments! {
@@ -274,14 +278,14 @@ fn report_dead_node(experiment: &mut Experiment, node: NodeName) -> Result<(), R
     let failure = CommandFailure::ExecAtDead(node);
     if experiment.fault_periods.is_open && experiment.node_commands.may_excuse_load {
         warn_of_excused_load(experiment, &failure, experiment.current_line())?;
-        return experiment.fail_as_expected(|| failure.frozen());
+        return experiment.fail_as_expected(|| failure.finding());
     }
     if experiment.expects_failure() && !experiment.cluster.has_crashed_early() {
         let node = experiment.render(node);
         let message = format!("the command did not run, because {node} is dead; run it on a live node");
-        experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+        experiment.report(Finding::new(Code::ExecDidNotRun, message))?;
     }
-    experiment.report_finding(&failure)
+    experiment.report_failure(&failure)
 }
 
 /// Lets time pass until a command at a node has ended, or was ended because it took too long. Returns its result.

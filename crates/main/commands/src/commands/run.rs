@@ -15,7 +15,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use splitbrain_core::base::NamedServices;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
 use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
 use splitbrain_core::wire::program_disk::DiskModel;
@@ -353,13 +353,13 @@ impl Command for RunProgram {
                 "`network={network}` is passed to the program; for the option, write `run \"COMMAND\" network={network}`, \
                  or in YAML `- run: {{command: COMMAND, network: {network}}}`"
             );
-            experiment.report_gap(Gap::warning(GapKind::Other, message))?;
+            experiment.report(Finding::new(Code::MisplacedOption, message))?;
         }
         let has_parts = experiment.settings.has_console_lines || SystemPart::ALL.iter().any(|part| spec.offers(*part));
         if self.agreement.is_some() && !has_parts {
             let message = "`agreement` has no effect, because no line says how to use these servers; remove it, or see \
                            `master help manual system-files`";
-            experiment.report_gap(Gap::warning(GapKind::NoEffect, message))?;
+            experiment.report(Finding::new(Code::OptionIgnored, message))?;
         }
         experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
         experiment.checks_disk_option = self.disk.is_some();

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_script::{CommandInfo, NewServerName, ServersToName, arguments};
 
 use crate::command::{Command, CommandFacts, Statement};
@@ -35,7 +35,7 @@ impl Command for Let {
         let servers = resolve_name(experiment, statement, &self.name, &self.servers)?;
         if servers.is_empty() {
             let message = format!("`{}` names no server, so the commands that use it test nothing", self.name);
-            experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))?;
+            experiment.report(Finding::new(Code::EmptyName, message))?;
         }
         Rc::make_mut(&mut experiment.server_names).insert(self.name.clone(), servers);
         Ok(())

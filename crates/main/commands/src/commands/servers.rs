@@ -68,7 +68,7 @@ impl Command for JoinServer {
         // Faults outlive a server's program, and the new program may be one that they cannot reach.
         let cluster = &experiment.cluster;
         if !cluster.can_lose_power(server) && (cluster.has_disk_fault(server) || cluster.has_pending_crash(server)) {
-            experiment.report_finding(&CommandFailure::WritesNotReported(server))?;
+            experiment.report_failure(&CommandFailure::WritesNotReported(server))?;
         }
         introduce_again(experiment, server)?;
         await_readiness(experiment, self.time)?;
@@ -156,6 +156,10 @@ impl Command for Kill {
     fn console_request(&self, typed_name: &str) -> Option<ConsoleRequest<'_>> {
         Some(if EXIT_NAMES.contains(&typed_name) { ConsoleRequest::Leave } else { ConsoleRequest::Fail })
     }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { sets_state: true, ..CommandFacts::default() }
+    }
 }
 
 arguments! {
@@ -205,7 +209,8 @@ impl Command for Restart {
         let is_dead = |cluster: &SimulatedCluster, server| !cluster.runs_program(server);
         for server in resolve_targets(experiment, statement, &self.servers, is_dead)? {
             if experiment.cluster.runs_program(server) {
-                experiment.refuse(&RunWarning::StillAlive(server))?;
+                let advice = "to restart it, `kill` or `crash` it first";
+                experiment.refuse_with_details(&RunWarning::AlreadyRunning(server), advice)?;
             } else {
                 experiment.restart(server)?;
                 introduce_again(experiment, server)?;
@@ -221,6 +226,10 @@ impl Command for Restart {
 
         let error = Diagnostic::new("`within` has no effect with `wait=none`".to_owned(), place);
         Some(error.label("in this command").help("remove one of them"))
+    }
+
+    fn facts(&self) -> CommandFacts<'_> {
+        CommandFacts { sets_state: true, ..CommandFacts::default() }
     }
 }
 
@@ -372,7 +381,7 @@ pub(super) fn shown_or_refuse<T>(
         Inspected::Dead => RunWarning::StateOfDead(server),
         Inspected::Failed(reason) => {
             experiment.note_failure();
-            experiment.report_finding(&CommandFailure::DumpFailed(server, part.to_owned(), reason))?;
+            experiment.report_failure(&CommandFailure::DumpFailed(server, part.to_owned(), reason))?;
             return Ok(None);
         }
     };

@@ -18,7 +18,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NamedServices, NodeName, counted};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
@@ -92,7 +92,7 @@ impl Command for Snapshot {
         };
         let text = text.into_text();
         if text.is_empty() {
-            experiment.warn(&RunWarning::EmptySnapshot)?;
+            experiment.warn(&RunWarning::SnapshotWithoutServers)?;
         }
         // Golden files are compared only after the run: what a run does must not depend on files beside it.
         experiment.output(CommandOutput::Snapshot { line: statement.place.line, name: self.name.clone(), text })
@@ -140,7 +140,7 @@ impl Snapshot {
             missing_state(experiment, servers, &text)
         };
         if let Some(gap) = gap {
-            experiment.report_gap(gap)?;
+            experiment.report(gap)?;
         }
         Ok(text)
     }
@@ -164,7 +164,7 @@ fn usual_parts(experiment: &Experiment, servers: &[NodeName]) -> BTreeSet<Snapsh
 
 /// Returns the gap of a snapshot that has no store and no chain. That servers are dead or paused is a result, if they
 /// would show their state otherwise.
-fn missing_state(experiment: &Experiment, servers: &[NodeName], text: &SnapshotText) -> Option<Gap> {
+fn missing_state(experiment: &Experiment, servers: &[NodeName], text: &SnapshotText) -> Option<Finding> {
     let could_show =
         |server: &NodeName| [SystemPart::Store, SystemPart::Chain].iter().any(|it| experiment.offers(*server, *it));
     if text.has_failed || text.absent.keys().any(could_show) && text.lines.is_empty() {
@@ -175,12 +175,12 @@ fn missing_state(experiment: &Experiment, servers: &[NodeName], text: &SnapshotT
     } else {
         "no server reports these parts; give `run` the option `store=\"COMMAND\"`, or use `parts=output`"
     };
-    Some(Gap::new(GapKind::NoEvidence, Impact::Undecided, format!("the snapshot captures nothing, because {why}")))
+    Some(Finding::new(Code::EmptySnapshot, format!("the snapshot captures nothing, because {why}")))
 }
 
 /// Returns a gap if no node has printed anything for a snapshot.
-fn missing_output(experiment: &mut Experiment, nodes: &[NodeName]) -> Result<Option<Gap>, RunError> {
-    let mut impact = Impact::Undecided;
+fn missing_output(experiment: &mut Experiment, nodes: &[NodeName]) -> Result<Option<Finding>, RunError> {
+    let mut code = Code::EmptySnapshot;
     for &node in nodes {
         let has_responded = !experiment.cluster.is_handling_line(node);
         let Some(output) = experiment.cluster.console_output(node)? else { continue };
@@ -189,11 +189,11 @@ fn missing_output(experiment: &mut Experiment, nodes: &[NodeName]) -> Result<Opt
         }
         // No output can be the right response, for example if a store is empty.
         if output.has_had_input() && has_responded {
-            impact = Impact::Warning;
+            code = Code::SilentSnapshot;
         }
     }
     let message = "the snapshot captures no output; type a command that prints the state, and `wait` for its response";
-    Ok(Some(Gap::new(GapKind::NoEvidence, impact, message)))
+    Ok(Some(Finding::new(code, message)))
 }
 
 /// A part of a server's state.
@@ -281,7 +281,7 @@ fn add_outputs(experiment: &mut Experiment, servers: &[NodeName], text: &mut Sna
 fn report_failed_dumps<T>(experiment: &mut Experiment, states: &States<T>, part: SnapshotPart) -> Result<(), RunError> {
     for (server, state) in states {
         if let Inspected::Failed(reason) = state {
-            experiment.report_finding(&CommandFailure::DumpFailed(*server, part.word().to_owned(), reason.clone()))?;
+            experiment.report_failure(&CommandFailure::DumpFailed(*server, part.word().to_owned(), reason.clone()))?;
         }
     }
     Ok(())
@@ -299,7 +299,7 @@ fn add_chains(
     let without = chains.iter().filter(|(_, chain)| has_hashes && matches!(chain, Inspected::NotShown));
     let without: Vec<_> = without.map(|(server, _)| *server).collect();
     if !without.is_empty() {
-        experiment.report_finding(&CommandFailure::NoBlockchain(without))?;
+        experiment.report_failure(&CommandFailure::NoBlockchain(without))?;
     }
     let line = if has_hashes { block_with_hashes } else { describe_block };
     let blocks = |chain: &Vec<ShownBlock>| chain.iter().enumerate().map(|(index, block)| line(index, block)).collect();
@@ -319,7 +319,7 @@ fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected
         let message = experiment.render(format_args!(
             "{node} has printed more than 1 MiB since the last typed line, which is too much for a snapshot; print less"
         ));
-        experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Undecided, message))?;
+        experiment.report(Finding::new(Code::TruncatedState, message))?;
         return Ok(Inspected::NotShown);
     }
     Ok(Inspected::Shown(output.text.trim_end().lines().map(|line| line.trim_end().replace('\t', "    ")).collect()))

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::fault::ProbePurpose;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::control::{Control, StabilizeRound};
 use splitbrain_core::wording::{CommandFailure, Disagreement};
@@ -59,16 +59,15 @@ impl Command for Stabilize {
         let Stabilized { components, difference, are_dumps_empty } = let_servers_agree(experiment, limit)?;
         if are_dumps_empty && !experiment.operations.written.is_empty() {
             let message = "`stabilize` found every server empty, although a write was acknowledged; correct how the state is read";
-            experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            experiment.report(Finding::new(Code::DumpLacksWrites, message))?;
         }
         let outcome = match difference {
             Some(difference) => describe_failure(experiment, &components, limit, difference).into(),
             None => describe_agreement(experiment, &components),
         };
         if components.is_empty() && matches!(outcome, CheckOutcome::NotApplicable(_)) {
-            // Not an event, so that the transcripts of such scripts stay as they are.
             let message = "`stabilize` had nothing to compare: no server is running";
-            experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            experiment.report(Finding::new(Code::NothingToStabilize, message))?;
         }
         experiment.conclude("stabilize", outcome)?;
         end_rounds(experiment, &components)
@@ -86,11 +85,10 @@ fn describe_failure(
     difference: Disagreement,
 ) -> CommandFailure {
     let mut servers = components.iter().flat_map(Component::servers);
-    if experiment.settings.has_own_machine() && servers.any(|server| experiment.cluster.digest(server).is_none()) {
-        CommandFailure::NotConvergedWithoutDigest(limit, difference)
-    } else {
-        CommandFailure::NotConverged(limit, difference)
-    }
+    let lacks_digest =
+        experiment.settings.has_own_machine() && servers.any(|server| experiment.cluster.digest(server).is_none());
+    let hint = "\n  a server must report a `digest` of its state in `Machine::take_changes`, including at startup";
+    CommandFailure::NotConverged(limit, difference, if lacks_digest { hint } else { "" })
 }
 
 /// Returns the result for components that agree. Under gossip, a server alone has been compared with nothing.
@@ -385,8 +383,7 @@ fn describe_difference(components: &[Component], cluster: &SimulatedCluster) -> 
             groups.entry(cluster.digest(position.server)).or_default().push(position.server);
         }
         let mut groups: Vec<_> = groups.into_iter().map(|(digest, names)| (names, digest.is_some())).collect();
-        // Frozen texts have the groups in the order of their names as strings.
-        groups.sort_by_cached_key(|(servers, _)| servers.iter().map(ToString::to_string).collect::<Vec<_>>());
+        groups.sort();
         differing.push(groups);
     }
     Disagreement::Digests(differing)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NamedServices, NodeName, Span, Time, limits};
 use splitbrain_core::fault::{STALLED_SYSCALLS, SYSCALL_PREFIX, StallCommand, ThreadPlan};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Diagnostic, Duration, Name, Number, SourceSpan, Text, arguments,
 };
@@ -109,22 +109,19 @@ impl Command for StallThread {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let Some(command) = self.stall_command(&experiment.settings.services) else {
             // A search may run only the lines before the node's service starts.
-            return experiment.report_gap(Gap::new(
-                GapKind::NoEffect,
-                Impact::Undecided,
-                format!("{} never starts", self.node),
-            ));
+            return experiment.report(Finding::new(Code::StallMissed, format!("{} never starts", self.node)));
         };
+        let is_optional = experiment.is_optional();
         let has_joined = experiment.cluster.node_names().contains(&command.node);
         match experiment.settings.server_program.spec_mut().and_then(|spec| spec.options.threads.as_mut()) {
             Some(plan) if !has_joined => {
                 plan.commands.push(command.clone());
-                experiment.cluster.expect_stall(command, statement.place.line);
+                experiment.cluster.expect_stall(command, statement.place.line, is_optional);
                 Ok(())
             }
             // This occurs only at the prompt, where no whole script is checked.
             Some(_) | None => experiment
-                .report_gap(Gap::warning(GapKind::NoEffect, format!("`stall` has no effect here; {WHERE_TO_PUT}"))),
+                .report(Finding::new(Code::CommandIgnored, format!("`stall` has no effect here; {WHERE_TO_PUT}"))),
         }
     }
 

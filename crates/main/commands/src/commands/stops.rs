@@ -103,7 +103,7 @@ impl Command for Stop {
             experiment.cluster.signal_program(server, Signal::SIGKILL)?;
             if self.timeout != Some(StopTimeout::Kill) {
                 experiment.note_failure();
-                experiment.report_finding(&CommandFailure::StopTimedOut(
+                experiment.report_failure(&CommandFailure::StopTimedOut(
                     server,
                     limit,
                     signals[&server].to_string(),
@@ -121,7 +121,7 @@ impl Command for Stop {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { needs: NodeNeeds::NETWORK, ..CommandFacts::default() }
+        CommandFacts { needs: NodeNeeds::NETWORK, sets_state: true, ..CommandFacts::default() }
     }
 }
 

@@ -22,7 +22,7 @@ pub use final_reads::read_back;
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
 use splitbrain_checker::workload::has_only_failed_reads;
 use splitbrain_core::base::Verdict;
-use splitbrain_core::gap::{Gap, GapKind, Impact, REMEDIES};
+use splitbrain_core::finding::{Code, Finding, GapKind, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
@@ -295,14 +295,14 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
         PropertyOutcome::Held(examined) => {
             let rests_on_reads = [LINEARIZABLE, SEQUENTIAL].contains(&check.name);
             if rests_on_reads && has_only_failed_reads(&evidence.operations()) {
-                experiment.report_gap(answers::failed_reads_gap(Impact::Undecided))?;
+                experiment.report(answers::failed_reads_gap())?;
             }
             if check.name == SESSIONS {
                 answers::warn_of_failed_reads(experiment, evidence)?;
             }
             if check.name == recovery::CONVERGED && !examined.is_sufficient() {
                 let message = "`verify converged` compared no two servers; heal the network and restart servers first";
-                experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+                experiment.report(Finding::new(Code::ComparedOneServer, message))?;
             }
             let description = format!("{}; the run had {}", examined.description(), evidence.notes().exercised());
             PropertyOutcome::Held(examined).described_as(description)
@@ -357,8 +357,8 @@ fn verdict_line(name: &str, verdict: Verdict, text: &str) -> String {
     format!("{name}: {}: {}", verdict_word(verdict), text.replace('\n', "\n  "))
 }
 
-/// Returns the cause of an undecided check as the transcript shows it.
-fn cause_in_transcript(name: &str, cause: &UndecidedCause) -> UndecidedCause {
+/// Returns the cause of an undecided check with the name of the check, and a remedy.
+fn cause_with_remedy(name: &str, cause: &UndecidedCause) -> UndecidedCause {
     let remedy = if cause.kind == GapKind::NoEvidence && name == "sessions" {
         "let a client read a key right after it has written that key"
     } else if cause.kind == GapKind::NoEvidence {
@@ -366,7 +366,7 @@ fn cause_in_transcript(name: &str, cause: &UndecidedCause) -> UndecidedCause {
     } else {
         REMEDIES
     };
-    UndecidedCause::new(cause.kind, verdict_line(name, Verdict::Undecided, &cause.text)).in_transcript(remedy)
+    UndecidedCause::new(cause.kind, verdict_line(name, Verdict::Undecided, &cause.text)).with_remedy(remedy)
 }
 
 /// Puts the result of a check into words, prints it if the check held, and passes it on.
@@ -378,15 +378,11 @@ fn conclude(experiment: &mut Experiment, name: &str, outcome: PropertyOutcome) -
         }
         PropertyOutcome::Violated(PropertyViolation { text, problems, kind, .. }) => {
             let kind = kind.unwrap_or_else(|| FailureKind::Violation { reason: first_line(&text) });
-            let text = describe_violation(name, &text, &problems);
-            CheckOutcome::Violated(CheckViolation::Property(RenderedViolation {
-                kind,
-                text,
-                frozen: name.to_owned(),
-                problems,
-            }))
+            let code = Code::named(name).expect("each check has a code");
+            let finding = Finding::new(code, describe_violation(name, &text, &problems));
+            CheckOutcome::Violated(CheckViolation::Property(RenderedViolation { finding, kind, problems }))
         }
-        PropertyOutcome::Undecided(cause) => CheckOutcome::Undecided(cause_in_transcript(name, &cause)),
+        PropertyOutcome::Undecided(cause) => CheckOutcome::Undecided(cause_with_remedy(name, &cause)),
         PropertyOutcome::NotApplicable(reason) => CheckOutcome::NotApplicable(reason),
     };
     experiment.conclude(name, outcome)

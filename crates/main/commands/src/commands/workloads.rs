@@ -13,7 +13,7 @@ use splitbrain_checker::workload::{
     workload_of_request,
 };
 use splitbrain_core::base::{NodeName, Span, limits};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::WorkloadTag;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
@@ -142,10 +142,10 @@ impl Command for BeginWorkload {
             return report_unreachable(experiment, server);
         }
         if let Some(failure) = obstacle(&experiment.cluster, &route.servers) {
-            return experiment.report_finding(&failure);
+            return experiment.report_failure(&failure);
         }
         if needs.client_adapters && route.client_nodes.is_empty() {
-            return experiment.report_finding(&CommandFailure::NoClientNodes);
+            return experiment.report_failure(&CommandFailure::NoClientNodes);
         }
         self.start(experiment, route)
     }
@@ -172,7 +172,7 @@ impl BeginWorkload {
         let mut workload = (self.name.make)(&options);
         for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
             let text = format!("the option `{option}` has no effect on the {} workload", self.name.name);
-            experiment.report_gap(Gap::warning(GapKind::NoEffect, text))?;
+            experiment.report(Finding::new(Code::OptionIgnored, text))?;
         }
         experiment.reports.tested_workloads.insert(self.name.name);
         workload.note_others(&experiment.workloads.other_calls);
@@ -264,7 +264,7 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
             "the running workload cannot reach the new program of {server}; repeat `adapter=`, `gateway=`, or `read=` \
              and `write=` on its `run` line"
         );
-        return experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message));
+        return experiment.report(Finding::new(Code::WorkloadCannotReach, message));
     }
     experiment.repeat_introduction(server)
 }
@@ -273,7 +273,7 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
 fn report_unreachable(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
     let name = experiment.settings.services.name_of(server);
     let message = format!("the workload cannot reach {name}; name other servers, or add `adapter=` to its `run` line");
-    experiment.report_gap(Gap::new(GapKind::NoEvidence, Impact::Undecided, message))
+    experiment.report(Finding::new(Code::WorkloadCannotReach, message))
 }
 
 /// Returns why these servers cannot get requests. In real time nothing passes them to a program that uses TCP.
@@ -328,7 +328,6 @@ fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> R
 pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(run) = &experiment.workloads.running else { return Ok(()) };
     let command = run.command.clone();
-    experiment.judge.exempt_responses();
     // Until the end of this function, output and failures belong to the `workload` command.
     let interrupted = experiment.set_current(command);
     let (run, messages) = run_to_end(experiment)?;
@@ -440,13 +439,18 @@ impl Command for CallServer {
         let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
         let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
         if let Some(failure) = obstacle(&experiment.cluster, &[server]) {
-            return experiment.report_finding(&failure);
+            return experiment.report_failure(&failure);
         }
         if let Some(workload) = workload_of_request(&self.body) {
             experiment.reports.tested_workloads.insert(workload);
         }
         let Some(mut answer) = ask(experiment, server, &self.body)? else {
             experiment.note_unanswered(statement.place.line);
+            experiment.report_unless_explained(
+                "`call` got no response",
+                statement.place.line,
+                experiment.is_optional(),
+            )?;
             experiment.note_failure();
             return experiment.print("ERR_TIMEOUT");
         };

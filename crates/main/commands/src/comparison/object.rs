@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use splitbrain_core::base::Span;
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 
 use crate::comparison::ProtocolResult;
 use crate::statistics::{Latencies, Traffic};
@@ -25,7 +25,7 @@ struct ProtocolObject<'a> {
     verdict: &'static str,
     exit_code: u8,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    gaps: &'a [Gap],
+    gaps: &'a [Finding],
     operations: OperationsObject,
     /// `None` for protocols without a leader, and so is `leader_changes`.
     time_without_leader_us: Option<Span>,

@@ -6,7 +6,7 @@
 //! 3. A check command that ends without a result is undecided. `execute` sees to that.
 
 use splitbrain_core::base::counted;
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::finding::{Code, Finding, GapKind};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wording::CommandFailure;
 
@@ -80,18 +80,14 @@ impl Examined {
 /// A violation, in one of the forms in which commands describe it.
 pub enum CheckViolation {
     Command(CommandFailure),
-    Problem(Box<Problem>),
-    /// A violated property of the whole run.
+    /// A violation with its evidence.
     Property(RenderedViolation),
 }
 
 /// A violation in words. Each [`CheckViolation`] takes this form before it is reported.
 pub struct RenderedViolation {
     pub kind: FailureKind,
-    /// The message for people: one line, followed by indented evidence.
-    pub text: String,
-    /// The text that never changes. It gives the identifier, and after `!` it goes into the transcript.
-    pub frozen: String,
+    pub finding: Finding,
     /// The problems that the message describes.
     pub problems: Vec<Problem>,
 }
@@ -100,27 +96,27 @@ pub struct RenderedViolation {
 pub struct UndecidedCause {
     pub kind: GapKind,
     pub text: String,
-    pub visibility: Visibility,
-}
-
-/// Where the cause of an undecided check appears.
-pub enum Visibility {
-    Reports,
-    /// Also in the transcript, which omits the remedy.
-    Transcript {
-        remedy: &'static str,
-    },
+    /// Empty if the text has one.
+    pub remedy: &'static str,
 }
 
 impl UndecidedCause {
-    /// Creates a cause that changes no transcript.
     pub fn new(kind: GapKind, text: impl Into<String>) -> Self {
-        Self { kind, text: text.into(), visibility: Visibility::Reports }
+        Self { kind, text: text.into(), remedy: "" }
     }
 
-    /// Makes the cause an event of the run. Its text is then frozen.
-    pub fn in_transcript(self, remedy: &'static str) -> Self {
-        Self { visibility: Visibility::Transcript { remedy }, ..self }
+    pub fn with_remedy(self, remedy: &'static str) -> Self {
+        Self { remedy, ..self }
+    }
+
+    /// Returns the gap of the check `name`.
+    pub fn into_finding(self, name: &str) -> Finding {
+        let code = match self.kind {
+            GapKind::NoEvidence => Code::NoEvidence,
+            GapKind::TruncatedOutput => Code::TruncatedState,
+            _ => Code::Inconclusive,
+        };
+        Finding::new(code, self.text).about(name).with_details(self.remedy)
     }
 }
 

@@ -45,18 +45,14 @@ impl ResponseCheck {
         }
     }
 
-    /// Returns the forbidden responses in words, if there are any. A violation that takes long to find is not found.
-    pub(super) fn find_violation(self, calls: &[Call]) -> Option<String> {
+    /// Returns the forbidden responses, if there are any. A violation that takes long to find is not found.
+    pub fn find_violation(self, calls: &[Call]) -> Option<HistoryVerdict> {
         let judged = match self {
             Self::Linearizable => check_own_keys(calls, Guarantee::Linearizable),
             Self::Sequential => check_own_keys(calls, Guarantee::Sequential),
             Self::Sessions => judge_sessions(calls),
         };
-        if judged.verdict != Verdict::Failed {
-            return None;
-        }
-        let (summary, evidence) = judged.text.split_at(judged.text.find('\n').unwrap_or(judged.text.len()));
-        Some(format!("the `{}` check found a violation ({summary}){evidence}", self.name()))
+        (judged.verdict == Verdict::Failed).then_some(judged)
     }
 }
 

@@ -1,32 +1,15 @@
 //! Tests how checks, findings and gaps make a verdict.
 
 use splitbrain_core::base::Time;
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::finding::{Code, Finding, Severity};
 
 use super::*;
 
-fn gap(impact: Impact, message: &str) -> Gap {
-    Gap::new(GapKind::DiskModelLimit, impact, message)
-}
-
-#[test]
-fn a_finding_outweighs_any_gap() {
-    for (has_finding, impact, verdict) in [
-        (false, None, Verdict::Passed),
-        (false, Some(Impact::Warning), Verdict::Passed),
-        (false, Some(Impact::Undecided), Verdict::Undecided),
-        (true, None, Verdict::Failed),
-        (true, Some(Impact::Undecided), Verdict::Failed),
-    ] {
-        let mut judge = Judge::default();
-        if has_finding {
-            judge.add_finding(ScriptFinding::default());
-        }
-        if let Some(impact) = impact {
-            judge.add_gap(&gap(impact, "a"));
-        }
-        assert_eq!(judge.verdict(), verdict, "{has_finding}, {impact:?}");
-    }
+/// Reports a finding at a line, and returns its severity at that time.
+fn report(judge: &mut Judge, code: Code, line: usize) -> Severity {
+    let finding = judge.weigh(Finding::new(code, line.to_string()).at(line));
+    judge.add(&finding);
+    finding.severity
 }
 
 #[test]
@@ -44,25 +27,41 @@ fn only_sufficient_evidence_is_a_judgment() {
 }
 
 #[test]
-fn a_gap_that_waits_is_undecided_only_if_a_check_follows() {
+fn a_miss_is_undecided_only_if_a_check_runs_later() {
     let mut judge = Judge::default();
-    assert!(!judge.add_gap(&gap(Impact::LaterChecks, "before")));
-    assert_eq!(judge.take_checked_gaps(), []);
+    // Lines 2 and 3 are the body of a loop.
+    for (line, is_check) in [(1, false), (2, true), (3, false), (2, true), (3, false), (5, false)] {
+        judge.plan_line(line, if is_check { LineRole::Check } else { LineRole::NoCheck });
+    }
+    assert_eq!(report(&mut judge, Code::EmptyRole, 5), Severity::Warning);
+    assert_eq!(judge.verdict(), Verdict::Passed);
+    assert_eq!(report(&mut judge, Code::EmptyRole, 3), Severity::Undecided);
+    assert_eq!(judge.verdict(), Verdict::Undecided);
+}
+
+#[test]
+fn a_check_or_output_that_was_not_planned_raises_earlier_gaps() {
+    let mut judge = Judge::default();
+    judge.plan_line(1, LineRole::NoCheck);
+    report(&mut judge, Code::EmptyRole, 1);
+    report(&mut judge, Code::DiskModelLimit, 1);
+    assert_eq!(judge.weigh_again(), []);
+    let raised = |judge: &mut Judge| judge.weigh_again().iter().map(|it| it.code).collect::<Vec<_>>();
     judge.note_printed_output();
-    assert_eq!(judge.take_checked_gaps(), [gap(Impact::Undecided, "before")]);
-    judge.add_gap(&gap(Impact::LaterChecks, "after"));
-    assert_eq!(judge.take_checked_gaps(), []);
-    assert_eq!(judge.take_unchecked_gaps(false), [gap(Impact::Warning, "after")]);
+    assert_eq!(raised(&mut judge), [Code::DiskModelLimit]);
+    judge.plan_line(2, LineRole::Check);
+    assert_eq!(raised(&mut judge), [Code::EmptyRole]);
 }
 
 #[test]
 fn a_flood_of_warnings_does_not_hide_that_a_run_is_undecided() {
     let mut judge = Judge::default();
-    for number in 0..2_000 {
-        judge.add_gap(&gap(Impact::Warning, &number.to_string()));
+    for line in 1..=2_000 {
+        report(&mut judge, Code::EmptyRole, line);
     }
-    assert!(judge.add_gap(&gap(Impact::Undecided, "last")));
-    assert_eq!(judge.gaps().len(), 1_001);
+    judge.plan_line(2_001, LineRole::Check);
+    report(&mut judge, Code::EmptyRole, 2_001);
+    assert_eq!(judge.gaps_and_notes().len(), 1_001);
     assert_eq!(judge.verdict(), Verdict::Undecided);
 }
 

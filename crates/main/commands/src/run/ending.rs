@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::Verdict;
 use splitbrain_core::fault::UnusedFault;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wording::NoEffect;
 
 use crate::commands::concurrency::{end_operations, run_block};
@@ -41,10 +41,10 @@ impl Runner {
         warn_of_unused_faults(experiment)?;
         report_final_gaps(experiment)?;
         let hints = experiment.hints.take_rest(&experiment.cluster);
-        experiment.report_gaps(hints)?;
+        experiment.report_all(hints)?;
         warn_of_unanswered_init(experiment)?;
         experiment.report_last_gaps()?;
-        check_remaining_responses(experiment);
+        check_remaining_responses(experiment)?;
         read_back(experiment)?;
         compare_recovered_servers(experiment)?;
         check_ends_of_dumps(experiment)?;
@@ -52,9 +52,10 @@ impl Runner {
         if self.verdict() != Verdict::Passed {
             self.experiment.print_stacks("", false);
         }
+        self.experiment.sum_up_unanswered(&self.script_name);
         self.shut_down()?;
         let moved_files = self.experiment.cluster.save_moved_files();
-        self.experiment.report_gaps(moved_files)?;
+        self.experiment.report_all(moved_files)?;
         // Programs may have read or written more while they exited.
         self.experiment.report_gaps_of_programs()
     }
@@ -93,7 +94,7 @@ fn await_restarted_servers(experiment: &mut Experiment) -> Result<(), RunError> 
     if experiment.restarts.stable_at().is_some_and(|time| time > limit) {
         let message =
             "a server with `restart` keeps exiting, which a fault may explain; end all faults, and see the logs";
-        experiment.report_gap(Gap::new(GapKind::Inconclusive, Impact::Undecided, message))?;
+        experiment.report(Finding::new(Code::KeepsExiting, message))?;
     }
     Ok(())
 }
@@ -109,7 +110,9 @@ fn warn_of_unused_faults(experiment: &mut Experiment) -> Result<(), RunError> {
 /// Returns a warning for each `when` command whose condition was never true.
 fn unused_conditions(experiment: &Experiment) -> Vec<UnusedFault> {
     let unused = |when: &PendingWhen| {
-        UnusedFault::new(when.statement.place.line, "when", NoEffect::NeverTrue(when.condition.to_string()))
+        let unused =
+            UnusedFault::new(when.statement.place.line, "when", NoEffect::NeverTrue(when.condition.to_string()));
+        UnusedFault { is_optional: when.statement.is_optional, ..unused }
     };
     experiment.conditions.values().map(unused).collect()
 }
@@ -119,7 +122,7 @@ fn warn_of_unanswered_init(experiment: &mut Experiment) -> Result<(), RunError> 
     if !silent.is_empty() {
         let silent = experiment.settings.services.describe(|| names(&silent));
         let text = format!("the run ended without a response to `init` from {silent}");
-        experiment.report_gap(Gap::warning(GapKind::Other, text))?;
+        experiment.report(Finding::new(Code::NoInitResponse, text))?;
     }
     Ok(())
 }

@@ -18,6 +18,8 @@ pub struct RunOptions {
     pub snapshots: SnapshotOutput,
     /// Whether the run continues after a finding.
     pub on_finding: OnFinding,
+    /// Whether the output is compared with golden files, which then rely on all that the script asks for.
+    pub has_golden_files: bool,
     /// Starts nodes, as processes or in memory.
     pub spawner: Box<dyn Spawner>,
     /// Tells the run when to stop early.
@@ -38,6 +40,7 @@ impl RunOptions {
             form: OutputForm::Plain,
             snapshots: SnapshotOutput::Printed,
             on_finding: OnFinding::Continue,
+            has_golden_files: false,
             spawner,
             interruption: interruption.clone(),
             out: Sink::new("standard output", std::io::sink()),

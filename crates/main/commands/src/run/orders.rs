@@ -5,7 +5,7 @@
 //! test again. Each order is an ordinary command with the line number of `drive`.
 
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wire::drive::{DriveRequest, DriveResponse, DriveStatus, URL_VARIABLE};
 use splitbrain_core::wording::CommandFailure;
@@ -187,7 +187,7 @@ impl Runner {
             self.out.flush()?;
         }
         if let Some(gap) = cached_test_gap(text) {
-            self.experiment.report_gap(gap)?;
+            self.experiment.report(gap)?;
         }
         Ok(())
     }
@@ -200,7 +200,7 @@ impl Runner {
                 "`{command}` printed more than {} MiB, and transcripts and golden files lack the rest; {SHORTEN_OUTPUT}",
                 LiveOutput::MAX_BYTES >> 20
             );
-            experiment.report_gap(Gap::warning(GapKind::TruncatedOutput, message))?;
+            experiment.report(Finding::new(Code::TruncatedOutput, message))?;
         }
         if test.requests == 0 && ended.end == CommandEnd::Exited(0) {
             let why = format!(
@@ -215,7 +215,7 @@ impl Runner {
         let has_ignored_servers = !experiment.servers.is_empty() && !has_sent && !test.has_ordered_work;
         if has_ignored_servers && ended.end == CommandEnd::Exited(0) {
             let message = format!("`{command}` never used a server; check that its tests were not skipped");
-            experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            experiment.report(Finding::new(Code::ServersUnused, message))?;
         }
         report_failure(experiment, test.node, test.started, ended)
     }

@@ -6,11 +6,13 @@ use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::gap::{Gap, GapKind, Impact, WarningPolicy, verdict_with};
+use splitbrain_core::finding::{Finding, Severity, VerdictPolicy, decide};
 use splitbrain_core::trace::{Event, StopReason};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
 
-use crate::judge::{ScriptFinding, UnansweredOperations};
+use crate::commands::verification::check_remaining_responses;
+use crate::commands::workloads::check_so_far;
+use crate::judge::{ScriptFailure, UnansweredOperations};
 use crate::run::Runner;
 use crate::state::certificate_hint;
 use splitbrain_orchestrator::{MessageStorm, Quoted, RunError};
@@ -18,10 +20,16 @@ use splitbrain_orchestrator::{MessageStorm, Quoted, RunError};
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScriptOutcome {
-    /// How the run ended, if warnings are allowed.
+    /// The verdict under the default policy.
     pub verdict: Verdict,
-    /// The findings, in the order in which checks reported them.
-    pub findings: Vec<ScriptFinding>,
+    /// The failures, in the order in which checks reported them.
+    pub failures: Vec<ScriptFailure>,
+    /// What the run could not test, and its warnings.
+    pub gaps: Vec<Finding>,
+    /// The results and the advice that the user was told.
+    pub notes: Vec<Finding>,
+    /// The verdict of the error that has stopped the run before its end.
+    pub stop: Option<Verdict>,
     /// Why the run stopped before its end, or `None` if it did not. The text may have several lines; all but the first
     /// begin with two spaces.
     pub stopped: Option<String>,
@@ -30,11 +38,8 @@ pub struct ScriptOutcome {
     /// The last lines in the log of the node that has stopped the run. `stopped` quotes them.
     pub stop_log: Vec<String>,
     /// The operations that were not answered, and that the script did not expect to fail. `None` if there are none, or
-    /// if the run stopped before its end. They do not change the verdict.
+    /// if the run stopped before its end.
     pub unanswered: Option<UnansweredOperations>,
-    /// A violation among the responses that no command has checked, in words. It is also the first of `gaps`.
-    #[serde(skip)]
-    pub forbidden_response: Option<String>,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
     pub storm: Option<MessageStorm>,
     /// The checks on which the verdict rests.
@@ -44,10 +49,6 @@ pub struct ScriptOutcome {
     /// The checks that `verify all` has skipped, each with the reason.
     #[serde(skip)]
     pub omitted_checks: BTreeMap<&'static str, String>,
-    /// What the run could not test, and its other warnings.
-    pub gaps: Vec<Gap>,
-    /// The lines with a warning that the client of an operation had no server.
-    pub lines_without_server: BTreeSet<usize>,
     /// The number of messages among servers and services.
     pub server_messages: u64,
     /// The built-in services that servers have used, and that implement what clients asked of the servers.
@@ -71,35 +72,15 @@ pub struct ScriptOutcome {
 }
 
 impl ScriptOutcome {
-    /// Returns the verdict if warnings are allowed. With `is_strict`, every operation must have a response, and
-    /// one that the servers' promise allows.
+    /// Returns all findings, the failures first.
+    pub fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.failures.iter().map(|failure| &failure.finding).chain(&self.gaps).chain(&self.notes)
+    }
+
+    /// Returns the verdict under a policy of the user.
     #[must_use]
-    pub fn verdict_under(&self, is_strict: bool) -> Verdict {
-        let mut verdict = self.verdict;
-        if is_strict && self.unanswered.is_some() {
-            verdict = verdict.max(Verdict::Undecided);
-        }
-        if is_strict && self.forbidden_response.is_some() {
-            verdict = verdict.max(Verdict::Failed);
-        }
-        verdict
-    }
-
-    /// Drops the warnings that a client had no server at these lines, because a golden transcript expects that result.
-    pub fn expect_missing_servers(&mut self, lines: &BTreeSet<usize>) {
-        let is_expected = |gap: &Gap| gap.kind == GapKind::Other && gap.line.is_some_and(|line| lines.contains(&line));
-        self.gaps.retain(|gap| gap.is_undecided() || !is_expected(gap));
-    }
-
-    /// Notes that the output is compared with a golden file. Truncated output then makes the run undecided, because
-    /// the comparison cannot see the rest.
-    pub fn note_golden_file(&mut self) {
-        for gap in &mut self.gaps {
-            if gap.kind == GapKind::TruncatedOutput {
-                gap.impact = Impact::Undecided;
-            }
-        }
-        self.verdict = verdict_with(self.verdict, &self.gaps, WarningPolicy::Allow);
+    pub fn verdict_under(&self, policy: VerdictPolicy) -> Verdict {
+        decide(self.findings(), self.stop, policy)
     }
 }
 
@@ -110,26 +91,32 @@ impl Runner {
         // because it shows the log.
         if matches!(result, Err(RunError::Limit(_) | RunError::Interrupted)) {
             let hints = self.experiment.hints.take_rest(&self.experiment.cluster);
-            let _ = self.report_gaps(hints);
+            let _ = self.report_all(hints);
         }
         // This comes first, because a sanitizer report that the error quotes needs no warning of its own.
         let stopped = result.as_ref().err().map(|error| self.explain(error));
+        if matches!(result, Err(RunError::Limit(_) | RunError::Node(_))) {
+            let _ = self.judge_history_so_far();
+        }
         let _ = self.experiment.report_last_gaps();
+        let judge = &self.experiment.judge;
+        let stop = result.as_ref().err().map(RunError::verdict);
+        let (notes, gaps) = judge.gaps_and_notes().iter().cloned().partition(|it| it.severity == Severity::Note);
         let mut outcome = ScriptOutcome {
-            verdict: self.verdict(),
-            findings: self.experiment.judge.findings().to_vec(),
+            verdict: decide(judge.findings(), stop, VerdictPolicy::default()),
+            failures: judge.failures().to_vec(),
+            gaps,
+            notes,
+            stop,
             stopped,
             stop_log: Vec::new(),
             partly_shown_files: Vec::new(),
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
-            forbidden_response: self.experiment.judge.forbidden_response().map(str::to_owned),
             storm: self.cluster().conduct().storm.clone(),
             checks: self.checks().clone(),
             skip_reasons: self.experiment.judge.skip_reasons().clone(),
             omitted_checks: self.experiment.judge.omissions(),
-            gaps: self.gaps().to_vec(),
-            lines_without_server: self.experiment.judge.lines_without_server().clone(),
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
             lacks_roles: self.experiment.election_wait.lacks_roles,
@@ -138,11 +125,6 @@ impl Runner {
             unacknowledged_workloads: self.experiment.judge.unacknowledged_workloads(),
             failures_excused_by_crash: self.experiment.judge.failures_excused_by_crash(),
         };
-        if let Some(violation) = &outcome.forbidden_response {
-            let first_lines: Vec<_> = violation.lines().map(str::trim).take(2).collect();
-            // Reports take the first warning as the cause of a failure.
-            outcome.gaps.insert(0, Gap::warning(GapKind::Other, first_lines.join(" ")));
-        }
         match result {
             Ok(()) => outcome.unanswered = self.unanswered(),
             Err(error) => {
@@ -150,12 +132,23 @@ impl Runner {
                     let log = failure.stderr.iter().map(String::as_str);
                     outcome.stop_log = self.cluster().conduct().sanitizers.without_legend(log);
                 }
-                outcome.verdict = outcome.verdict.max(error.verdict());
                 // An error is ignored here: if standard output is closed, nobody can be told.
                 let _ = self.record_stop(error);
             }
         }
         outcome
+    }
+
+    /// Judges the responses that clients have got, when the run cannot continue.
+    fn judge_history_so_far(&mut self) -> Result<(), RunError> {
+        // The command that was interrupted may be one that must fail.
+        self.experiment.on_behalf_of(None, |experiment| {
+            check_remaining_responses(experiment)?;
+            if experiment.workloads.running.as_ref().is_some_and(|run| !run.workload.measures_the_end()) {
+                check_so_far(experiment)?;
+            }
+            Ok(())
+        })
     }
 
     /// Returns whether `master debug` can repeat a failure of this run.
@@ -251,7 +244,7 @@ impl Runner {
     /// Returns whether a check has failed so far.
     #[must_use]
     pub fn has_findings(&self) -> bool {
-        !self.experiment.judge.findings().is_empty()
+        !self.experiment.judge.failures().is_empty()
     }
 
     /// Returns the worst verdict so far.
@@ -260,9 +253,9 @@ impl Runner {
         self.experiment.judge.verdict()
     }
 
-    /// Returns what the run could not test so far.
+    /// Returns the gaps and the notes so far.
     #[must_use]
-    pub fn gaps(&self) -> &[Gap] {
-        self.experiment.judge.gaps()
+    pub fn gaps(&self) -> &[Finding] {
+        self.experiment.judge.gaps_and_notes()
     }
 }

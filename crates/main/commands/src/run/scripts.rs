@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Observer, Sink};
 
 use crate::command::{Script, Statement};
@@ -64,9 +64,9 @@ impl Runner {
     /// Executes all commands. With [`OnFinding::SkipRest`] it stops after the first finding.
     fn run_all(&mut self, script: &Script) -> Result<(), RunError> {
         let statements = &script.statements;
-        self.report_gaps(script.warnings.gaps())?;
+        self.report_all(script.warnings.gaps())?;
         if statements.is_empty() {
-            self.report_gaps([Gap::warning(GapKind::NoEvidence, "the script contains no commands")])?;
+            self.report_all([Finding::new(Code::EmptyScript, "the script contains no commands")])?;
         }
         // The index of the first command that `start_together` has not examined yet.
         let mut unseen = 0;

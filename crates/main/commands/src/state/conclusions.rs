@@ -1,10 +1,8 @@
 //! The one place where the results of checks become failures, gaps and counts.
 
 use splitbrain_core::base::log_target::SCRIPT;
-use splitbrain_core::gap::{Gap, Impact};
-use splitbrain_core::wording::RunWarning;
 
-use crate::judge::{CheckOutcome, CheckViolation, UndecidedCause, Visibility};
+use crate::judge::{CheckOutcome, CheckViolation};
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
@@ -32,7 +30,7 @@ impl Experiment {
                 Ok(())
             }
             CheckOutcome::Violated(violation) => self.report_violation(name, violation),
-            CheckOutcome::Undecided(cause) => self.report_cause(cause),
+            CheckOutcome::Undecided(cause) => self.report(cause.into_finding(name)),
             CheckOutcome::NotApplicable(reason) => {
                 log::debug!(target: SCRIPT, "t={} `{name}` was skipped: {reason}", self.cluster.now());
                 Ok(())
@@ -42,16 +40,8 @@ impl Experiment {
 
     fn report_violation(&mut self, check: &str, violation: CheckViolation) -> Result<(), RunError> {
         match violation {
-            CheckViolation::Command(failure) => self.report_finding(&failure),
-            CheckViolation::Problem(problem) => self.report_problem(*problem),
-            CheckViolation::Property(violation) => self.report(check, violation, None),
-        }
-    }
-
-    fn report_cause(&mut self, UndecidedCause { kind, text, visibility }: UndecidedCause) -> Result<(), RunError> {
-        match visibility {
-            Visibility::Reports => self.report_gap(Gap::new(kind, Impact::Undecided, text)),
-            Visibility::Transcript { remedy } => self.warn_with_details(&RunWarning::Undecided(kind, text), remedy),
+            CheckViolation::Command(failure) => self.report_failure(&failure),
+            CheckViolation::Property(violation) => self.report_rendered(check, violation, None),
         }
     }
 }

@@ -84,6 +84,14 @@ impl Evidence {
         log.calls.iter().filter(|call| matches!(call.request, Request::Operation(_))).cloned().collect()
     }
 
+    /// Returns the operations on the keys that no workload has used. A workload judges its keys itself.
+    pub fn operations_outside_workloads(&self) -> Vec<Call> {
+        let all = self.operations();
+        let of_workloads = all.iter().filter(|call| call.workload.is_some());
+        let taken: BTreeSet<_> = of_workloads.map(|call| call.operation().key()).collect();
+        all.iter().filter(|call| !taken.contains(call.operation().key())).cloned().collect()
+    }
+
     /// Returns whether a server has got a request that is no operation on a key, and whose effect is therefore unknown.
     pub fn has_other_requests(&self) -> bool {
         self.operations().len() < self.log.borrow().calls.len()

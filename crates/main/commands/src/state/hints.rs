@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, counted, listed};
-use splitbrain_core::gap::{Gap, GapKind, MAY_NOT_REPEAT};
+use splitbrain_core::finding::{Code, Finding, MAY_NOT_REPEAT};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::supervisor::{PausedThread, SpinLoop};
@@ -98,10 +98,10 @@ impl Hints {
     }
 
     /// Returns the hints that no finding has shown, as warnings.
-    pub fn take_rest(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
+    pub fn take_rest(&mut self, cluster: &SimulatedCluster) -> Vec<Finding> {
         let mut gaps = self.take_urgent(cluster);
         let hints = cluster.services().describe(|| self.take_bug_hints(cluster));
-        gaps.extend(hints.into_iter().map(|hint| Gap::warning(GapKind::Other, hint.text)));
+        gaps.extend(hints.into_iter().map(|hint| Finding::new(Code::ProgramHint, hint.text)));
         gaps
     }
 
@@ -156,13 +156,13 @@ impl Hints {
 
     /// Returns new warnings about a storm of messages, and about loops that were preempted in real time. They cannot wait,
     /// because the run may never reach its end.
-    pub fn take_urgent(&mut self, cluster: &SimulatedCluster) -> Vec<Gap> {
+    pub fn take_urgent(&mut self, cluster: &SimulatedCluster) -> Vec<Finding> {
         let mut gaps = Vec::new();
         if let Some(storm) = &cluster.conduct().storm
             && !self.has_reported_storm
         {
             self.has_reported_storm = true;
-            gaps.push(Gap::warning(GapKind::Other, cluster.services().describe(|| storm.with_hint())));
+            gaps.push(Finding::new(Code::MessageStorm, cluster.services().describe(|| storm.with_hint())));
         }
         for (found, node) in &cluster.conduct().spin_loops {
             // The attempt before had no preemption, so the user has not seen this warning.
@@ -178,7 +178,7 @@ impl Hints {
                 if let Some(obstacle) = cluster.rerun_obstacle() {
                     hint = format!("{hint}; the run cannot start again to count the rounds, because {obstacle}");
                 }
-                gaps.push(Gap::warning(GapKind::HostFallback, hint));
+                gaps.push(Finding::new(Code::MayNotRepeat, hint));
             }
         }
         gaps

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use nix::sys::signal::Signal;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Death, ScriptEvent};
 use splitbrain_orchestrator::{RunError, SeenCall, SimulatedCluster};
 use splitbrain_proxy::both_ways;
@@ -40,6 +40,7 @@ pub struct Intercepts {
 #[derive(Clone, Copy)]
 pub struct InterceptCommand {
     pub line: usize,
+    pub is_optional: bool,
     pub fault: &'static InterceptFault,
     pub duration: Span,
 }
@@ -177,14 +178,15 @@ impl Experiment {
 
     /// Removes the traps whose calls have not come, with a gap for each.
     pub fn cancel_intercepts(&mut self) -> Result<(), RunError> {
-        let impact = if self.intercepts.may_miss_calls { Impact::Warning } else { Impact::Undecided };
         for (id, trap) in self.cluster.end_fault_period() {
             let message = format!(
                 "`intercept` had no effect, because no such call `{}` came; take its name from `master show`, or \
                  sweep again if the program has changed",
                 trap.name
             );
-            self.report_gap(Gap::new(GapKind::NoEffect, impact, message).at(self.intercepts.commands[id].line))?;
+            let InterceptCommand { line, is_optional, .. } = self.intercepts.commands[id];
+            let is_optional = is_optional || self.intercepts.may_miss_calls;
+            self.report(Finding::new(Code::CallNeverCame, message).about(&trap.name).at(line).excused_if(is_optional))?;
         }
         Ok(())
     }

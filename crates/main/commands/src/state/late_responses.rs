@@ -3,7 +3,7 @@
 //! The check itself does not wait longer, because that would move all later times in the transcripts of correct programs.
 
 use splitbrain_core::base::{NodeName, Time, limits};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::state::Experiment;
 use crate::state::compared_outputs::{ComparedOutput, ComparedOutputs};
@@ -63,17 +63,15 @@ impl Experiment {
         let agrees = |output: &ComparedOutput| {
             if is_unfinished { longest.starts_with(&output.response) } else { output.response == longest }
         };
-        let (impact, what) = if is_continued && !servers.iter().all(agrees) {
-            // Idle servers may just have printed periodic log lines.
-            let impact = if was_early { Impact::Undecided } else { Impact::Warning };
-            (impact, "the servers printed different lines right after `expect outputs equal`")
+        let what = if is_continued && !servers.iter().all(agrees) {
+            "the servers printed different lines right after `expect outputs equal`"
         } else if is_unfinished {
-            (Impact::Warning, "a server had not finished its response at `expect outputs equal`")
+            "a server had not finished its response at `expect outputs equal`"
         } else {
             return Ok(());
         };
-        let gap = Gap::new(GapKind::Inconclusive, impact, format!("{what}; put a `wait` before the check"));
-        self.report_gap(gap.at(line))
+        let gap = Finding::new(Code::OutputsUnsettled, format!("{what}; put a `wait` before the check"));
+        self.report(gap.at(line))
     }
 
     fn read_compared_outputs(&mut self) -> Result<(), RunError> {

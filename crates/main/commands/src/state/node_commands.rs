@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::supervisor::{NOT_STARTED, SupervisorOrder};
 use splitbrain_logs::{has_cached_go_test, has_startup_error, has_validity_error};
@@ -76,9 +76,9 @@ impl EndedCommand {
 }
 
 /// Returns a gap if the output of a command shows that it has not run its tests.
-pub fn cached_test_gap(output: &str) -> Option<Gap> {
+pub fn cached_test_gap(output: &str) -> Option<Finding> {
     let message = "`go test` printed a cached result, and did not run those tests; give it `-count=1`";
-    has_cached_go_test(output).then(|| Gap::new(GapKind::NoEvidence, Impact::Undecided, message))
+    has_cached_go_test(output).then(|| Finding::new(Code::CachedTest, message))
 }
 
 /// What is to run at a node, and how.

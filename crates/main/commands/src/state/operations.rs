@@ -23,6 +23,8 @@ pub struct OperationCommand {
     pub text: String,
     /// Whether the command was typed at the console of the client. The answer is then printed in another form.
     pub is_at_console: bool,
+    /// Whether the command may have no effect.
+    pub is_optional: bool,
     /// Whether `expect not answered` has held for it.
     pub is_expected_to_time_out: bool,
 }

@@ -7,14 +7,16 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::ledger::chain::{verify, verify_links};
 use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
 use splitbrain_core::wire::drive::{DriveResponse, DriveStatus};
-use splitbrain_core::wire::{Completion, printed};
-use splitbrain_core::wording::{CommandFailure, RunWarning, identifier_of};
+use splitbrain_core::wire::{Completion, ErrorCode, printed};
+use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::Phase;
 
-use crate::judge::{FailureDetails, ProgramFailure, RenderedViolation, ScriptFinding};
+use crate::inspection::quoted;
+use crate::judge::{FailureDetails, ProgramFailure, RenderedViolation, ScriptFailure};
 use crate::state::fired_calls::describe_fired_calls;
 use crate::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
 use splitbrain_orchestrator::{RunError, ShownBlock, StackDigest};
@@ -32,6 +34,10 @@ pub struct Reports {
     pub expected_failure: Option<ExpectedFailure>,
     /// Set while a command after `must` is executed.
     pub expects_success: bool,
+    /// Set while a command after `may` is executed.
+    pub is_optional: bool,
+    /// Set while faults without effect are reported, which may be from other commands of the current line.
+    pub(super) is_about_earlier_command: bool,
     /// Whether a command has failed since this was last reset. `must` checks it.
     pub has_failed: bool,
     /// The output of a line of a `par` block. It is printed when all earlier lines have printed theirs. `None` while no
@@ -157,12 +163,19 @@ impl Experiment {
         let interrupted = self.set_current(command);
         let expected_failure = self.reports.expected_failure.take();
         let has_failed = self.reports.has_failed;
+        let is_optional = std::mem::take(&mut self.reports.is_optional);
         // After an error the other command stays the current one, so that the message names it.
         let result = act(self)?;
         self.set_current(interrupted);
         self.reports.expected_failure = expected_failure;
         self.reports.has_failed = has_failed;
+        self.reports.is_optional = is_optional;
         Ok(result)
+    }
+
+    /// Returns whether the current command may have no effect.
+    pub fn is_optional(&self) -> bool {
+        self.reports.is_optional
     }
 
     /// Returns whether the current command must fail.
@@ -181,6 +194,11 @@ impl Experiment {
     /// Renders a message for people, in which nodes have their service names: `render(format_args!("{node} is down"))`.
     pub fn render(&self, message: impl fmt::Display) -> String {
         self.settings.services.render(message)
+    }
+
+    /// Calls a function that builds messages or findings, in which nodes have their service names.
+    pub fn describe<T>(&self, build: impl FnOnce() -> T) -> T {
+        self.settings.services.describe(build)
     }
 
     /// Prints a line on standard output. Control characters are escaped: otherwise a value that a user's own program
@@ -236,7 +254,7 @@ impl Experiment {
     pub fn refuse_with_details(&mut self, warning: &RunWarning, details: &str) -> Result<(), RunError> {
         self.note_failure();
         if self.expects_failure() {
-            self.fail_as_expected(|| warning.frozen())
+            self.fail_as_expected(|| warning.finding())
         } else {
             self.warn_with_details(warning, details)
         }
@@ -251,29 +269,26 @@ impl Experiment {
 
     /// Reports a failure of the current command: the run continues, and fails at its end. If the command must fail,
     /// this counts as its failure instead. Between a crash at a call and its `crash` command, commands may fail.
-    pub fn report_finding(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
+    pub fn report_failure(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
         // If the host cannot run the supervisor, the environment has failed, and not the server.
         if let CommandFailure::WritesNotReported(server) = failure {
             self.cluster.check_host_supervises(*server, &self.render(format_args!("simulate the disk of {server}")))?;
         }
         let kind = match failure {
-            CommandFailure::NotConverged(_, why) | CommandFailure::NotConvergedWithoutDigest(_, why)
-                if why.has_different_states() =>
-            {
+            CommandFailure::NotConverged(_, why, _) if why.has_different_states() => {
                 FailureKind::Divergence { difference: self.render(why) }
             }
             _ => FailureKind::Command,
         };
         if self.is_explained_by_early_crash(failure) {
             self.judge.excuse_by_crash();
-            return self.fail_as_expected(|| failure.frozen());
+            return self.fail_as_expected(|| failure.finding());
         }
         if self.expects_failure() {
             self.node_commands.certificate_error = None;
-            return self.fail_as_expected(|| failure.frozen());
+            return self.fail_as_expected(|| failure.finding());
         }
-        let text = self.render(failure);
-        let frozen = failure.frozen();
+        let finding = self.describe(|| failure.finding());
         let program = match failure {
             CommandFailure::CrashLoop(..) | CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => {
                 Some(ProgramFailure::Exited)
@@ -284,7 +299,7 @@ impl Experiment {
         if let Some(details) = FailureDetails::of_program(failure, &self.settings.services) {
             self.reports.details = Some(details);
         }
-        self.report(&self.current_name(), RenderedViolation { kind, text, frozen, problems: Vec::new() }, program)
+        self.report_rendered(&self.current_name(), RenderedViolation { finding, kind, problems: Vec::new() }, program)
     }
 
     /// Returns whether a server is down after a crash at a call, and that can cause this failure.
@@ -309,16 +324,11 @@ impl Experiment {
         self.cluster.has_crashed_early() && !is_never_excused
     }
 
-    /// [Reports](Self::report_finding) a finding that consists of one problem.
-    pub fn report_problem(&mut self, problem: Problem) -> Result<(), RunError> {
-        let check = &self.current_name();
-        let text = problem.text.clone();
-        let frozen = problem.frozen.clone().unwrap_or_else(|| text.clone());
-        self.report(
-            check,
-            RenderedViolation { kind: FailureKind::Command, text, frozen, problems: vec![problem] },
-            None,
-        )
+    /// [Reports](Self::report_failure) a response that does not fit its request.
+    pub fn report_wrong_response(&mut self, problem: Problem) -> Result<(), RunError> {
+        let finding = Finding::new(Code::WrongResponse, &problem.text);
+        let violation = RenderedViolation { finding, kind: FailureKind::Command, problems: vec![problem] };
+        self.report_rendered(&self.current_name(), violation, None)
     }
 
     /// Returns the name of the current command.
@@ -326,32 +336,31 @@ impl Experiment {
         self.current().and_then(|(_, text)| text.split(' ').next()).unwrap_or_default().to_owned()
     }
 
-    /// [Reports](Self::report_finding) a finding of any kind. `check` names a check of `verify`, a workload, or a
+    /// [Reports](Self::report_failure) a finding of any kind. `check` names a check of `verify`, a workload, or a
     /// command.
-    pub fn report(
+    pub fn report_rendered(
         &mut self,
         check: &str,
         violation: RenderedViolation,
         program: Option<ProgramFailure>,
     ) -> Result<(), RunError> {
-        let RenderedViolation { kind, text, frozen, mut problems } = violation;
+        let RenderedViolation { finding, kind, mut problems } = violation;
         let certificate_error = self.node_commands.certificate_error.take();
         if self.expects_failure() {
-            return self.fail_as_expected(|| frozen);
+            return self.fail_as_expected(|| finding);
         }
         let services = &self.settings.services;
-        let text = services.describe(|| self.cluster.explain_by_sanitizers(&text));
+        let text = services.describe(|| self.cluster.explain_by_sanitizers(&finding.to_string()));
         let (hints, cause) = services.describe(|| self.hints.for_finding(&self.cluster, certificate_error));
         let losses = services.describe(|| self.hints.take_losses(&self.cluster));
         let lost: String = losses.iter().map(|line| format!("\n  {line}")).collect();
         let text = &(text + &lost + &hints);
         let line = self.current_line();
-        let (first, evidence) = text.split_once('\n').unwrap_or((text, ""));
-        let evidence = evidence.lines().map(|line| line.strip_prefix("  ").unwrap_or(line).to_owned()).collect();
+        let operands = finding.operands;
+        let mut finding = Finding::new(finding.code, text).at(line);
+        finding.operands = operands;
         let check = check.to_owned();
-        let first = first.to_owned();
         let summary = problems.first().and_then(|problem| problem.summary.clone());
-        let identifier = identifier_of(&frozen);
         let mut details = self.take_details(&check, &kind);
         let is_printed = self.count_message(line, text);
         let is_about_operation = matches!(kind, FailureKind::Command | FailureKind::FailedProbe { .. });
@@ -369,23 +378,21 @@ impl Experiment {
         details.losses = losses;
         details.fired_calls = describe_fired_calls(&self.intercepts.fired, &self.cluster, |node| self.render(node));
         details.follows_failed_load = self.judge.has_excused_load() && program.is_none() && check != "must";
-        let finding = ScriptFinding {
-            details,
+        let origin = self.origin_note();
+        let failure = ScriptFailure {
+            finding,
             check,
             kind: kind.clone(),
             program,
-            identifier,
             cause,
-            line,
-            origin: self.origin_note(),
-            text: first,
-            evidence,
+            origin,
             explanation: explanation.clone(),
             summary,
+            details,
         };
         let explained: String = explanation.iter().map(|line| format!("\n  {line}")).collect();
-        self.reports.fail_response(format_args!("failed: {finding}{explained}"));
-        self.judge.add_finding(finding);
+        self.reports.fail_response(format_args!("failed: {failure}{explained}"));
+        self.judge.add_failure(failure);
         self.cluster.record(ScriptEvent::Finding {
             line,
             text,
@@ -420,17 +427,14 @@ impl Experiment {
         let result = if is_built_in { verify(&records) } else { verify_links(&records) };
         match result {
             Ok(()) => Ok(()),
-            Err(violation) => self.report_finding(&CommandFailure::BrokenChain(server, violation.to_string())),
+            Err(violation) => self.report_failure(&CommandFailure::BrokenChain(server, violation.to_string())),
         }
     }
 
-    /// Notes that the current command failed, as it must. The transcript shows how, so the text must be frozen.
-    pub fn fail_as_expected(&mut self, frozen: impl FnOnce() -> String) -> Result<(), RunError> {
+    /// Notes that the current command failed, as it must. The transcript shows the code and the operands of the finding.
+    pub fn fail_as_expected(&mut self, finding: impl FnOnce() -> Finding) -> Result<(), RunError> {
         self.note_failure();
-        for line in self.settings.services.in_transcript(frozen).lines() {
-            self.transcribe(line)?;
-        }
-        Ok(())
+        self.transcribe(&self.describe(finding).signature())
     }
 
     /// Notes that the current command failed. This has no effect unless the command follows `!` or `must`.
@@ -441,11 +445,23 @@ impl Experiment {
         }
     }
 
-    /// Counts an operation that was not answered in time, unless it must fail.
-    pub fn note_completion(&mut self, command: &OperationCommand, completion: &Completion) {
+    /// Counts an operation that was not answered in time, unless it must fail. Reports a gap if it has not taken place,
+    /// and nothing explains that.
+    pub fn note_completion(&mut self, command: &OperationCommand, completion: &Completion) -> Result<(), RunError> {
+        let Completion::Error(error) = completion else { return Ok(()) };
         if !completion.is_answered() {
             self.note_unanswered(command.line);
         }
+        let result = match error.code {
+            _ if command.is_expected_to_time_out => return Ok(()),
+            ErrorCode::TIMEOUT => "got no response".to_owned(),
+            // These are the results of a sound store, or of the script's own connections.
+            ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED | ErrorCode::NO_SERVER => return Ok(()),
+            _ if command.is_get() => return Ok(()),
+            code => format!("failed with {}", code.err_name()),
+        };
+        let what = format!("`{}` {result}", quoted(&command.text));
+        self.report_unless_explained(&what, command.line, command.is_optional)
     }
 
     /// Counts a request of this line that was not answered in time, unless it must fail.

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_orchestrator::{ProgramEnd, RestartPolicy, RunError};
 
@@ -103,13 +103,13 @@ impl Experiment {
             let failure = CommandFailure::CrashLoop(server, CRASH_LOOP_EXITS, end.how.clone(), log);
             let command = history.command.clone();
             // A `!` before the current command is not meant for this.
-            return self.on_behalf_of(command, |experiment| experiment.report_finding(&failure));
+            return self.on_behalf_of(command, |experiment| experiment.report_failure(&failure));
         }
         history.pending = Some(PendingRestart { incarnation: self.cluster.incarnation(server), earliest, latest });
         if history.unexplained == 1 && end.code != Some(0) {
             let message = self
                 .render(format_args!("{server} failed without a fault, and is restarted: {}; see its log", end.how));
-            self.report_gap(Gap::warning(GapKind::Inconclusive, message))?;
+            self.report(Finding::new(Code::RestartedAfterFailure, message))?;
         }
         Ok(())
     }

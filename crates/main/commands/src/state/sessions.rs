@@ -199,7 +199,8 @@ impl Experiment {
         let client = session.client();
         let nodes = self.nodes_to_ask(session);
         if nodes.is_empty() || !self.cluster.runs_program(client) {
-            let text = if nodes.is_empty() { "the client has no server" } else { "the client is dead" };
+            let text =
+                if nodes.is_empty() { "the client is not connected to any server" } else { "the client is dead" };
             return Ok(Progress::Ended(session.error(ErrorCode::NO_SERVER, text)));
         }
         let now = self.cluster.now();

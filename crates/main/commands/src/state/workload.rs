@@ -386,8 +386,7 @@ impl WorkloadRun {
         if self.wrong_count <= WRONG_ANSWERS_SHOWN {
             let server = cluster.services().name_of(call.asked());
             let text = format!("{server} sent an invalid response to {}: {reason}", call.body());
-            let frozen = format!("{} answers {} wrongly: {reason}", call.asked(), call.body());
-            self.wrong_answers.push(Problem::of([call.event], text).identified_as(frozen));
+            self.wrong_answers.push(Problem::of([call.event], text));
         }
         // An invalid response does not show whether the request took effect.
         CallOutcome::Unknown

@@ -5,7 +5,7 @@
 //! then gets its whole time limit.
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_orchestrator::{PartSource, RunError, SystemPart};
 
 use super::replies::Reply;
@@ -16,7 +16,7 @@ use crate::state::Experiment;
 
 /// The run is undecided if a console that the script has asked for a dump without `ok` prints entries after its end.
 pub fn check_ends_of_dumps(experiment: &mut Experiment) -> Result<(), RunError> {
-    if !experiment.judge.findings().is_empty() {
+    if !experiment.judge.failures().is_empty() {
         return Ok(());
     }
     for (part, line) in std::mem::take(&mut experiment.dumps_without_end) {
@@ -28,7 +28,7 @@ pub fn check_ends_of_dumps(experiment: &mut Experiment) -> Result<(), RunError> 
              part of it; give that `console` line a pattern for the last line of the response, with `ok=`",
             quoted(&text)
         );
-        experiment.report_gap(Gap::new(GapKind::TruncatedOutput, Impact::Undecided, message).at(line))?;
+        experiment.report(Finding::new(Code::TruncatedState, message).at(line))?;
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use splitbrain_core::base::SystemError;
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::Sink;
 
 use crate::basis::Basis;
@@ -47,7 +47,7 @@ enum Object<'a> {
         logs: &'a str,
         unanswered: u64,
         #[serde(skip_serializing_if = "<[_]>::is_empty")]
-        gaps: &'a [Gap],
+        gaps: &'a [Finding],
         #[serde(skip_serializing_if = "Option::is_none")]
         notice: Option<&'a str>,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -83,7 +83,7 @@ enum Object<'a> {
         #[serde(skip_serializing_if = "Option::is_none")]
         ignored_files: Option<NonZeroUsize>,
         #[serde(skip_serializing_if = "<[_]>::is_empty")]
-        gaps: &'a [Gap],
+        gaps: &'a [Finding],
     },
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use quick_junit::{NonSuccessKind, Property, Report, TestCase, TestCaseStatus, TestSuite};
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_os::whole_file::{expect_writable, make_folder_of, may_be_replaced, write_whole};
 
 use crate::basis::Basis;
@@ -140,7 +140,7 @@ fn property(name: &'static str, value: impl Display) -> Property {
 }
 
 /// Returns the failed test that stands for a warning about the whole suite.
-fn denied_warning(gap: &Gap) -> TestCase {
+fn denied_warning(gap: &Finding) -> TestCase {
     let warning = gap.to_string();
     let mut test = TestCase::new(&warning, not_passed(NonSuccessKind::Failure, "warning", &warning));
     test.set_classname("warnings");

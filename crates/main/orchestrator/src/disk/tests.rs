@@ -62,7 +62,7 @@ impl Bench {
 
     /// Sets a fault, and returns the warnings about faults without effect: those that it replaces or clears, or itself.
     fn unused_after(&mut self, fault: DiskFault) -> Vec<String> {
-        self.disk.set_fault(fault, 9).unwrap().into_iter().map(|unused| unused.warning.frozen()).collect()
+        self.disk.set_fault(fault, 9).unwrap().into_iter().map(|unused| unused.finding().signature()).collect()
     }
 
     fn die(&mut self, death: Death) -> DiskAfterCrash {
@@ -229,7 +229,7 @@ fn torn_fault_without_unsynced_data_warns_and_clears() {
     bench.set_fault(DiskFault::Torn).append("log", 8).sync("log");
     let unused = bench.die(Death::Crashed).unused_fault;
     let text = "`torn` did nothing: everything was synced when the power failed".to_owned();
-    assert_eq!(unused.map(|unused| (unused.line, unused.warning.frozen())), Some((LINE, text)));
+    assert_eq!(unused.map(|unused| (unused.line, unused.finding().signature())), Some((LINE, text)));
     assert_eq!(bench.disk.unused_faults(), []);
     bench.append("log", 8);
     assert_eq!(bench.left_by(Death::Crashed), (log(8), vec!["log 1".to_owned()]));
@@ -352,7 +352,7 @@ fn unused_fault_is_reported_when_cleared_or_replaced_and_at_end() {
         bench.set_fault(fault);
         let told = bench.disk.unused_faults();
         assert_eq!(
-            Vec::from_iter(told.iter().map(|told| (told.line, told.warning.frozen()))),
+            Vec::from_iter(told.iter().map(|told| (told.line, told.finding().signature()))),
             [(LINE, text.to_owned())]
         );
         assert_eq!(bench.disk.set_fault(fault, 8).unwrap(), told, "another one takes its place");

@@ -5,7 +5,7 @@ use nix::poll::PollFd;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use splitbrain_core::base::SystemError;
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::late_output::LateOutput;
 use splitbrain_core::machine::Packet;
 use splitbrain_core::wire::envelope::StepHeader;
@@ -59,7 +59,7 @@ pub struct DiskAnswer {
     /// Whether anything was unsynced. After a torn crash, all of it may have survived.
     pub had_unsynced_changes: bool,
     /// What it could not test.
-    pub gaps: Vec<Gap>,
+    pub gaps: Vec<Finding>,
 }
 
 /// A program that runs in real time: it works whenever it wants to, and the master reads its output when there is

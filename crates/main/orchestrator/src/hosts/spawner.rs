@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use splitbrain_core::base::placeholders::fill_in;
 use splitbrain_core::base::{Incarnation, NamedServices, NodeDate, NodeName, SystemError, Time};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_protocols::Protocol;
 
@@ -23,7 +23,7 @@ pub trait Spawner {
     }
 
     /// Returns the fallbacks that the host has forced so far.
-    fn fallbacks(&self) -> Vec<Gap> {
+    fn fallbacks(&self) -> Vec<Finding> {
         Vec::new()
     }
 
@@ -88,7 +88,7 @@ pub trait Spawner {
     fn note_wipe(&mut self, _name: NodeName) {}
 
     /// Returns the warnings about wiped servers without a supervisor that may have read their old data.
-    fn gaps_after_wipes(&self) -> Vec<Gap> {
+    fn gaps_after_wipes(&self) -> Vec<Finding> {
         Vec::new()
     }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Incarnation, NodeName, Time};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::assertion::{AssertionKind, AssertionOutput, AssertionReport, AssertionResult};
 use splitbrain_core::wording::CommandFailure;
 
@@ -59,11 +59,11 @@ impl Assertions {
 
     /// Returns the gap of a run that ends now, if assertions may have stayed in a buffer.
     #[must_use]
-    pub fn unflushed_gap(&self) -> Option<Gap> {
+    pub fn unflushed_gap(&self) -> Option<Finding> {
         let node_with = |wanted| self.outputs.iter().find(|(_, output)| **output == wanted).map(|((node, _), _)| node);
         if let Some(node) = node_with(AssertionOutput::Incomplete) {
             let message = format!("{node} wrote only the start of an assertion; write each line whole, and flush it");
-            return Some(Gap::new(GapKind::UnreadableAssertion, Impact::Undecided, message));
+            return Some(Finding::new(Code::AssertionUnreadable, message));
         }
         if node_with(AssertionOutput::Complete).is_some() {
             return None;
@@ -74,7 +74,7 @@ impl Assertions {
             "{node} opened the file of assertions, but wrote nothing, so violations may have stayed in a buffer; flush \
              each line, and declare an assertion at startup"
         );
-        Some(Gap::warning(GapKind::UnreadableAssertion, message))
+        Some(Finding::new(Code::NoAssertionWritten, message))
     }
 
     /// Returns all assertions that were declared or evaluated.

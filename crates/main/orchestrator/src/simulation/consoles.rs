@@ -3,7 +3,7 @@
 //! A terminal is read after each step of its node. Any other console is read only when the script asks for it.
 
 use splitbrain_core::base::{NodeName, Time};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::supervisor::{ConsoleStatus, SupervisorOrder};
@@ -193,7 +193,7 @@ impl SimulatedCluster {
             let message = self.services.render(format_args!(
                 "{name} printed more than 16 MiB at once, and the transcript has only the end; print less"
             ));
-            self.unreported_gaps.push(Gap::warning(GapKind::TruncatedOutput, message));
+            self.unreported_gaps.push(Finding::new(Code::TruncatedOutput, message));
         }
         for text in &lines {
             self.record(Event::Node(name, NodeEvent::Printed { text }))?;

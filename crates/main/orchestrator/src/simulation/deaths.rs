@@ -29,9 +29,17 @@ impl SimulatedCluster {
 
     /// Schedules a crash of a node at a later output, in this incarnation or a later one. `line` is the line of the
     /// script. Returns the warning about an earlier crash that has not happened yet, which this one replaces.
-    pub fn schedule_crash(&mut self, name: NodeName, point: CrashPoint, line: usize) -> Option<UnusedFault> {
-        let replaced = self.node(name).pending_crash.replace(PendingCrash { point, line, is_cancelled: false })?;
-        Some(UnusedFault::new(replaced.line, "crash", NoEffect::CrashReplaced).of(name))
+    pub fn schedule_crash(
+        &mut self,
+        name: NodeName,
+        point: CrashPoint,
+        line: usize,
+        is_optional: bool,
+    ) -> Option<UnusedFault> {
+        let replaced =
+            self.node(name).pending_crash.replace(PendingCrash { point, line, is_optional, is_cancelled: false })?;
+        let unused = UnusedFault::new(replaced.line, "crash", NoEffect::CrashReplaced).of(name);
+        Some(UnusedFault { is_optional: replaced.is_optional, ..unused })
     }
 
     /// Returns the kind and the time of a node's last death.

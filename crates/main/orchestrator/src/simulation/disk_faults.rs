@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::fault::{DiskFault, UnusedFault};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{DiskOrder, FailingCalls, FilePattern};
 use splitbrain_core::wording::NoEffect;
@@ -90,7 +90,7 @@ impl SimulatedCluster {
             "{name} still has {count} that it could recover from, such as {example:?}, because `wipe` empties only \
              the data directory; keep the server's files in {{data}} or $SPLITBRAIN_DATA"
         ));
-        self.unreported_gaps.push(Gap::warning(GapKind::DataOutsideDisk, message));
+        self.unreported_gaps.push(Finding::new(Code::FilesSurviveWipe, message));
     }
 
     /// Warns if the last `flip` had to replace a file with a copy.
@@ -100,7 +100,7 @@ impl SimulatedCluster {
             "{file:?} of {name} has a hard link outside its data directory, so `flip` has changed a copy, which open \
              descriptors do not see and whose earlier writes survive a crash; copy the file instead of linking it"
         ));
-        self.unreported_gaps.push(Gap::warning(GapKind::DiskModelLimit, message));
+        self.unreported_gaps.push(Finding::new(Code::DiskModelLimit, message));
     }
 
     /// Returns whether a fault of this server's disk is in force that can be cleared.

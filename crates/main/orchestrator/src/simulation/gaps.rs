@@ -1,46 +1,46 @@
 //! Hands over what a cluster has found that the run could not test.
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::simulation::state::SimulatedCluster;
 
 impl SimulatedCluster {
     /// Adds a gap that the script has yet to report.
-    pub fn defer_gap(&mut self, gap: Gap) {
+    pub fn defer_gap(&mut self, gap: Finding) {
         self.unreported_gaps.push(gap);
     }
 
     /// Takes the gaps that were found since the last call.
-    pub fn take_gaps(&mut self) -> Vec<Gap> {
+    pub fn take_gaps(&mut self) -> Vec<Finding> {
         std::mem::take(&mut self.unreported_gaps)
     }
 
     /// Passes a gap that is not an event to all observers.
-    pub fn publish_gap(&mut self, gap: &Gap) {
+    pub fn publish_gap(&mut self, gap: &Finding) {
         self.trace.note_gap(gap);
     }
 
     /// Returns a gap for each feature that nodes had to do without on this host.
     #[must_use]
-    pub fn host_fallbacks(&self) -> Vec<Gap> {
+    pub fn host_fallbacks(&self) -> Vec<Finding> {
         self.spawner.fallbacks()
     }
 
     /// Returns the gaps about files that have survived a wipe. Programs can cause them until they exit.
     #[must_use]
-    pub fn gaps_after_wipes(&self) -> Vec<Gap> {
+    pub fn gaps_after_wipes(&self) -> Vec<Finding> {
         self.spawner.gaps_after_wipes()
     }
 
     /// Saves the user's files that nodes have moved, and returns a gap for each such node. The nodes must have ended.
     #[must_use]
-    pub fn save_moved_files(&self) -> Vec<Gap> {
+    pub fn save_moved_files(&self) -> Vec<Finding> {
         let gap = |node| {
             let node = self.services.name_of(node);
             let message =
                 format!("the next run will not find the files that {node} took away; let it copy them instead");
-            Gap::warning(GapKind::Other, message)
+            Finding::new(Code::UserFiles, message)
         };
         self.spawner.save_all_user_files().into_iter().map(gap).collect()
     }
@@ -56,7 +56,7 @@ impl SimulatedCluster {
     }
 
     /// Takes a gap for each report of a sanitizer that no failure has shown.
-    pub fn take_sanitizer_gaps(&mut self) -> Vec<Gap> {
+    pub fn take_sanitizer_gaps(&mut self) -> Vec<Finding> {
         self.conduct.sanitizers.take_gaps()
     }
 }

@@ -114,7 +114,10 @@ impl SimulatedCluster {
     }
 
     /// Notes that the `stall` of this line waits for its node to start.
-    pub fn expect_stall(&mut self, command: StallCommand, line: usize) {
+    pub fn expect_stall(&mut self, command: StallCommand, line: usize, is_optional: bool) {
+        if is_optional {
+            self.stalls.optional.insert(command.clone());
+        }
         self.stalls.pending.insert(command, line);
     }
 

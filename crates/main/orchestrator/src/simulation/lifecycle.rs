@@ -1,7 +1,7 @@
 //! Starts and restarts nodes, and says what they run and whether they are ready. `deaths.rs` ends them.
 
 use splitbrain_core::base::{Incarnation, NodeName, SystemError};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Death, Event, Interest, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
 use splitbrain_protocols::Consistency;
@@ -223,7 +223,7 @@ impl SimulatedCluster {
             let message = self.services.render(format_args!(
                 "{name} keeps the disk model of its earlier `run` line until its next crash; give both lines the same `disk=`"
             ));
-            self.unreported_gaps.push(Gap::warning(GapKind::NoEffect, message));
+            self.unreported_gaps.push(Finding::new(Code::DiskModelKept, message));
         }
         node.runtime = host.runtime();
         node.host = Some(host);

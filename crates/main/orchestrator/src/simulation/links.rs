@@ -16,8 +16,10 @@ use crate::simulation::state::SimulatedCluster;
 /// The state of links.
 impl SimulatedCluster {
     /// Registers a command as the cause of network faults, and returns the id that these faults carry.
-    pub fn register_fault(&mut self, line: usize, command: &'static str, text: &str) -> FaultId {
-        self.proxy.registry.register(self.seed, line, command, text)
+    pub fn register_fault(&mut self, line: usize, command: &'static str, text: &str, is_optional: bool) -> FaultId {
+        let mut id = self.proxy.registry.register(self.seed, line, command, text);
+        id.is_optional = is_optional;
+        id
     }
 
     /// Takes the faults of links that were cleared before they had an effect.

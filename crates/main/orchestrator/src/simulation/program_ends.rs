@@ -5,7 +5,7 @@ use std::io;
 
 use nix::sys::signal::Signal;
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
 use splitbrain_core::wire::supervisor::SupervisorOrder;
@@ -167,8 +167,8 @@ impl SimulatedCluster {
         if !end.is_expected && self.node(name).stop_signal.is_none() {
             // `expect exit` accepts any status.
             if self.node(name).end_is_expected || self.responds_to_line(name) {
-                self.unreported_gaps.push(Gap::warning(
-                    GapKind::Other,
+                self.unreported_gaps.push(Finding::new(
+                    Code::ProgramCrashed,
                     self.services.render(format_args!("{name} crashed with {signal}; see its log")),
                 ));
             }
@@ -181,7 +181,7 @@ impl SimulatedCluster {
                 "{name} crashed with {signal} while it shut down, which the disk fault of line {} excuses; see its log",
                 cause.line
             ));
-            self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
+            self.unreported_gaps.push(Finding::new(Code::ExcusedCrash, message));
             return None;
         }
         Some(CommandFailure::CrashDuringShutdown(name, signal, self.log_since_start(name)))
@@ -197,7 +197,7 @@ impl SimulatedCluster {
                 "{name} exited with code {code} after {signal}, so its shutdown may have failed; see its log, and exit \
                  with 0 after a clean shutdown"
             ));
-            self.unreported_gaps.push(Gap::warning(GapKind::NoEvidence, message));
+            self.unreported_gaps.push(Finding::new(Code::ShutdownExitCode, message));
         }
     }
 }

@@ -7,7 +7,7 @@
 
 use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Time};
-use splitbrain_core::gap::{Gap, GapKind, MAY_NOT_REPEAT};
+use splitbrain_core::finding::{Code, Finding, MAY_NOT_REPEAT};
 use splitbrain_core::wire::loops::FoundLoop;
 use splitbrain_core::wire::supervisor::SpinLoop;
 
@@ -134,7 +134,7 @@ impl SimulatedCluster {
                  before; the output up to {} s is that of the earlier attempt",
                 goal.at
             ));
-            self.unreported_gaps.push(Gap::warning(GapKind::HostFallback, message));
+            self.unreported_gaps.push(Finding::new(Code::MayNotRepeat, message));
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_logs::{SanitizerReport, is_shadow_legend, sanitizer_reports, scan_for_sanitizer_reports};
 
 /// The most different reports that a run keeps. Fatal ones count apart, so that others cannot displace them.
@@ -63,7 +63,7 @@ impl Sanitizers {
     }
 
     /// Returns a warning for each report that the user has not heard of.
-    pub fn take_gaps(&mut self) -> Vec<Gap> {
+    pub fn take_gaps(&mut self) -> Vec<Finding> {
         self.scan_logs();
         let mut gaps = Vec::new();
         for known in self.reports.iter_mut().filter(|known| known.shown == Shown::Nothing) {
@@ -73,7 +73,7 @@ impl Sanitizers {
                 ReportSource::Command => "trace.jsonl".to_owned(),
             };
             let message = format!("{}; `master --out DIR SCRIPT` saves the report in DIR/{file}", known.headline());
-            gaps.push(Gap::warning(GapKind::Sanitizer, message));
+            gaps.push(Finding::new(Code::SanitizerReport, message));
         }
         gaps
     }

@@ -1,10 +1,10 @@
 //! Remembers the stalls of a run, for the hints below a failure and for the commands that have missed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::Time;
 use splitbrain_core::fault::{Stall, StallCommand};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 
 /// The stalls of a run so far.
 #[derive(Default)]
@@ -13,6 +13,8 @@ pub struct StallLog {
     pub pending: BTreeMap<StallCommand, usize>,
     /// The commands that have held a thread in other code than they were written for.
     misplaced: BTreeMap<StallCommand, usize>,
+    /// The commands with the prefix `may`.
+    pub optional: BTreeSet<StallCommand>,
     /// The stalls that commands have caused, with the times of their steps.
     pub scripted: Vec<(Time, Stall)>,
     /// How many stalls the seed has chosen.
@@ -21,16 +23,17 @@ pub struct StallLog {
 
 impl StallLog {
     /// Returns the gaps of a run that ends now: one for each way to miss, at the first line that has missed so.
-    pub fn gaps(&self) -> Vec<Gap> {
+    pub fn gaps(&self) -> Vec<Finding> {
         let missed = "had no effect: no thread reached the place that often; check its spelling, and that the process \
                       has several threads, or after a rebuild";
         let misplaced = "held a thread in other code than it was written for, so the race may remain;";
         let mut gaps = Vec::new();
         for (commands, what) in [(&self.pending, missed), (&self.misplaced, misplaced)] {
-            let Some((stall, line)) = commands.iter().min_by_key(|(_, line)| **line) else { continue };
+            let commands: Vec<_> = commands.iter().filter(|(stall, _)| !self.optional.contains(stall)).collect();
+            let Some(&(stall, line)) = commands.iter().min_by_key(|(_, line)| **line) else { continue };
             let others = if commands.len() > 1 { format!(" (and {} more)", commands.len() - 1) } else { String::new() };
             let message = format!("`{stall}`{others} {what} search again with `master explore --faults threads`");
-            gaps.push(Gap::new(GapKind::StaleStall, Impact::Undecided, message).at(*line));
+            gaps.push(Finding::new(Code::StallMissed, message).at(*line));
         }
         gaps
     }

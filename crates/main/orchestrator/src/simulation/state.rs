@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Date, Incarnation, NamedServices, NodeMap, NodeName, Span, SystemError, Time};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, Observer, PrefixDigest, Trace};
 use splitbrain_core::wire::{Digest, ServerRole};
 use splitbrain_protocols::node::StepOutput;
@@ -91,7 +91,7 @@ pub struct SimulatedCluster {
     /// The stalls of threads.
     pub(super) stalls: StallLog,
     /// The gaps that the script has yet to report.
-    pub(super) unreported_gaps: Vec<Gap>,
+    pub(super) unreported_gaps: Vec<Finding>,
     /// The TCP connections between programs in virtual time.
     pub(super) connections: Connections,
     /// The TCP connections that `reset` can end, in virtual and real time.

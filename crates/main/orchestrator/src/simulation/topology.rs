@@ -5,7 +5,7 @@
 
 use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::fault::MessageFilter;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_proxy::{FaultId, LinkEnds, is_between_clients};
 
 use crate::simulation::link_usage::Exemption;
@@ -74,7 +74,7 @@ impl SimulatedCluster {
                      and only after `nodes`; to select just the links between servers, write `all`, as in `cut 1 all`",
                     id.command
                 );
-                let gap = Gap::warning(GapKind::NoEffect, message);
+                let gap = Finding::new(Code::ServiceExempt, message);
                 self.unreported_gaps.push(gap.at(id.line));
             }
         }

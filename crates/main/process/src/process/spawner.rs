@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_files::NodeDirectories;
 use splitbrain_orchestrator::{
     Beginning, FailureMoment, Host, NodeFiles, NodeStart, OptionRequirement, RunLoops, ServerProgram, Spawner,
@@ -27,11 +27,11 @@ impl Spawner for Processes {
         self.context.time_mode == TimeMode::Wall
     }
 
-    fn fallbacks(&self) -> Vec<Gap> {
+    fn fallbacks(&self) -> Vec<Finding> {
         let mut messages = Vec::from_iter(self.context.fallbacks.borrow().iter().cloned());
         let missing_protection = self.directories.values().find_map(NodeDirectories::missing_protection);
         messages.extend(missing_protection.map(|cause| cause.to_string()));
-        messages.into_iter().map(|message| Gap::warning(GapKind::HostFallback, message)).collect()
+        messages.into_iter().map(|message| Finding::new(Code::HostFallback, message)).collect()
     }
 
     fn missing_supervisor(&self) -> Option<String> {
@@ -99,7 +99,7 @@ impl Spawner for Processes {
         }
     }
 
-    fn gaps_after_wipes(&self) -> Vec<Gap> {
+    fn gaps_after_wipes(&self) -> Vec<Finding> {
         self.wipes.keys().filter_map(|name| self.wipe_gap(*name)).collect()
     }
 

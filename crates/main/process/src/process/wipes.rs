@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_container::{WipeFinding, WipeMonitorConfig, path_outside_node};
 use splitbrain_core::base::NodeName;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_files::{SurvivorRead, entries_below};
 use splitbrain_os::file_content::FileContent;
@@ -53,7 +53,7 @@ impl Processes {
     }
 
     /// Returns the gap of the first old file that matters, or else says that files could not be watched.
-    pub(super) fn wipe_gap(&self, node: NodeName) -> Option<Gap> {
+    pub(super) fn wipe_gap(&self, node: NodeName) -> Option<Finding> {
         let name = self.hosts.services.name_of(node);
         let mut blindness = None;
         for finding in self.last_wipe(node)?.read_findings() {
@@ -71,8 +71,8 @@ impl Processes {
                     continue;
                 }
             };
-            if let Some(impact) = SurvivorRead::after_wipe(&path, content).impact() {
-                return Some(old_data_gap(&name, action, &path, impact));
+            if let Some(code) = SurvivorRead::after_wipe(&path, content).code() {
+                return Some(old_data_gap(&name, action, &path, code));
             }
         }
         blindness.as_deref().map(unwatched_gap)
@@ -85,22 +85,22 @@ impl Processes {
     }
 }
 
-fn old_data_gap(node: &str, action: &str, path: &Path, impact: Impact) -> Gap {
+fn old_data_gap(node: &str, action: &str, path: &Path, code: Code) -> Finding {
     let message = format!(
         "{node} {action} {}, which was written after its first start and has survived the wipe, because `wipe` empties \
          only the data directory; keep the server's files in {{data}} or $SPLITBRAIN_DATA, and create its inputs \
          before it starts, or as new files after the wipe",
         path.to_string_lossy().escape_debug()
     );
-    Gap::new(GapKind::DataOutsideDisk, impact, message)
+    Finding::new(code, message)
 }
 
-fn unwatched_gap(cause: &str) -> Gap {
+fn unwatched_gap(cause: &str) -> Finding {
     let message = format!(
         "{cause}, so it may have recovered from the wipe with files outside its data directory; see `master help \
          manual disks`"
     );
-    Gap::warning(GapKind::HostFallback, message)
+    Finding::new(Code::WipeUnwatched, message)
 }
 
 /// Returns the files that a node has written and that may hold data.
@@ -109,8 +109,7 @@ pub(super) fn data_files(directory: &ScratchDirectory) -> Vec<PathBuf> {
     let written = entries_below(&directory.on_host, usize::MAX).filter_map(|(path, file)| {
         let relative = path.strip_prefix(&directory.on_host).expect("it was found there");
         let in_node = Path::new(directory.in_node).join(relative);
-        let may_be_data =
-            file.is_file() && SurvivorRead::after_wipe(&in_node, FileContent::of(&path)).impact().is_some();
+        let may_be_data = file.is_file() && SurvivorRead::after_wipe(&in_node, FileContent::of(&path)).code().is_some();
         let is_input = directory.original.as_ref().is_some_and(|root| is_unchanged_copy(&file, &root.join(relative)));
         (may_be_data && !is_input).then_some(in_node)
     });

@@ -85,7 +85,7 @@ impl ConsensusSession {
     fn invoke(&mut self, now: Time, invoke: &Invoke, outputs: &mut Outputs) {
         let Invoke { msg_id, limit, operation } = invoke.clone();
         if self.server.is_none() {
-            let refusal = ErrorBody::new(msg_id, ErrorCode::NO_SERVER, "the client has no server");
+            let refusal = ErrorBody::new(msg_id, ErrorCode::NO_SERVER, "the client is not connected to any server");
             return outputs.complete(Completion::Error(refusal));
         }
         self.queue.push_back(PendingOperation {
@@ -162,12 +162,12 @@ impl ConsensusSession {
     /// Reports each operation past its deadline as unknown, once. It stays queued, and may still take effect.
     fn report_timeouts(&mut self, now: Time, outputs: &mut Outputs) {
         let last = match self.server {
-            Some(server) => format!("the last one asked is {server}"),
-            None => "the client has none now".to_owned(),
+            Some(server) => format!("the client last tried {server} and keeps retrying"),
+            None => "the client is no longer connected to any server".to_owned(),
         };
         for waiting in self.queue.iter_mut().filter(|waiting| !waiting.is_reported_unknown && waiting.deadline <= now) {
             waiting.is_reported_unknown = true;
-            let text = format!("no server has answered in time, {last}; the client goes on asking");
+            let text = format!("no server responded in time; {last}");
             outputs.complete(Completion::Error(ErrorBody::new(waiting.invocation, ErrorCode::TIMEOUT, text)));
         }
     }

@@ -83,7 +83,7 @@ impl EventualSession {
             return outputs.complete(refuse(ErrorCode::TEMPORARILY_UNAVAILABLE, text));
         }
         let Some(server) = self.choose_server() else {
-            return outputs.complete(refuse(ErrorCode::NO_SERVER, "the client has no server"));
+            return outputs.complete(refuse(ErrorCode::NO_SERVER, "the client is not connected to any server"));
         };
         self.sequence += 1;
         let operation = invoke.operation.clone();
@@ -161,7 +161,7 @@ impl EventualSession {
     fn handle_timer(&mut self, now: Time, outputs: &mut Outputs) {
         let Some(mut pending) = self.pending.take() else { return };
         if now >= pending.deadline {
-            let text = format!("{} did not answer", pending.server);
+            let text = format!("{} did not respond", pending.server);
             return outputs.complete(unknown(&pending, text));
         }
         // Another server would give a put a second stamp.

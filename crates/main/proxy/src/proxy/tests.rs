@@ -102,7 +102,7 @@ impl Bench {
     }
 
     fn idle(&mut self) -> Vec<String> {
-        self.proxy.registry.take_unused().into_iter().map(|idle| idle.warning.frozen()).collect()
+        self.proxy.registry.take_unused().into_iter().map(|idle| idle.finding().signature()).collect()
     }
 }
 
@@ -433,7 +433,7 @@ fn each_fault_counts_its_effects() {
         let name = name_of(fault);
         let text = format!("`{name}` did nothing: no message came to it while it was in force");
         let idle = |bench: &Bench| {
-            bench.proxy.registry.unused_so_far().into_iter().map(|idle| idle.warning.frozen()).collect::<Vec<_>>()
+            bench.proxy.registry.unused_so_far().into_iter().map(|idle| idle.finding().signature()).collect::<Vec<_>>()
         };
         assert_eq!(idle(&bench), [text.clone(), text], "{name}");
         bench.send(AB, 0, kinds);

@@ -118,24 +118,10 @@ impl NamedServices {
     }
 
     /// Calls a function that builds messages, and [renders](Self::render) each of them. The function must not act on a
-    /// run, and must use [`NodeName::id`] for frozen texts and for paths.
+    /// run, and must use [`NodeName::id`] for paths.
     pub fn describe<T>(&self, build: impl FnOnce() -> T) -> T {
         let aliases = self.0.iter().map(|service| (service.name.clone(), service.numbers.clone())).collect();
         with_aliases(aliases, build)
-    }
-
-    /// Returns a frozen text as transcripts have it. The commands that it quotes keep their words, so a
-    /// [legend](Self::legend) follows its first line. Golden files depend on this form.
-    #[must_use]
-    pub fn in_transcript(&self, frozen: impl FnOnce() -> String) -> String {
-        let text = self.describe(frozen);
-        let Some(legend) = self.legend(&text) else { return text };
-        let heading = match text.split_once('\n') {
-            Some((first_line, _)) => first_line.trim_end_matches(':'),
-            None => &text,
-        };
-        let rest = &text[heading.len()..];
-        format!("{heading} ({legend}){rest}")
     }
 
     /// Returns `s1 is api1, s4 is db2` for the members whose own names, `s4` or `server 4`, are among the words of a
@@ -189,13 +175,5 @@ mod tests {
         assert_eq!(services().render(NodeName::server(3)), "db2");
         assert!(std::panic::catch_unwind(|| services().describe(|| panic!("a bug"))).is_err());
         assert_eq!(NodeName::server(3).to_string(), "s3");
-    }
-
-    #[test]
-    fn a_legend_follows_the_first_line_of_a_frozen_text() {
-        let member = NodeName::server(2);
-        assert_eq!(services().in_transcript(|| format!("{member} is dead")), "db1 is dead");
-        assert_eq!(services().in_transcript(|| format!("`cut s3` at {member}")), "`cut s3` at db1 (s3 is db2)");
-        assert_eq!(services().in_transcript(|| format!("{member} said:\n  s3")), "db1 said (s3 is db2):\n  s3");
     }
 }

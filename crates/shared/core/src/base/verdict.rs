@@ -11,12 +11,12 @@ use serde::{Deserialize, Serialize};
 /// The verdict of a run. If several verdicts apply, the greatest is reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Verdict {
-    /// The whole script was executed, and every check passed.
+    /// Nothing wrong was seen, and the test took place.
     #[default]
     Passed,
-    /// The run reached a limit before a check was decided.
+    /// A check or a golden file depends on something that did not happen, or the run has reached a limit.
     Undecided,
-    /// An expectation failed, or a `stabilize` did not converge.
+    /// The run has seen something that the system's promise or the script forbids.
     Failed,
     /// A node died though the script did not end it, or broke the node protocol.
     NodeFault,

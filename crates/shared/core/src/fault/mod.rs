@@ -34,7 +34,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::base::{ClockRate, NodeName, Offset, Span};
-use crate::wording::{NoEffect, RunWarning};
+use crate::finding::Finding;
+use crate::wording::NoEffect;
 
 /// A fault of one direction of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -322,28 +323,48 @@ impl AwaitedMessage {
     }
 }
 
-/// The warning about a fault that had no effect while it was in force.
+/// A fault that had no effect while it was in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnusedFault {
     /// The line of the script that ordered the fault.
     pub line: usize,
-    /// The warning: what the fault was for, and did not do.
-    pub warning: RunWarning,
+    /// The name of that command.
+    pub command: String,
+    /// What the fault was for, and did not do.
+    pub reason: NoEffect,
+    /// The node, if the command may have ordered faults of several.
+    pub node: Option<NodeName>,
     /// Whether a check has seen the fault, and has done without its node or link.
     pub was_probed: bool,
+    /// Whether the command has the prefix `may`.
+    pub is_optional: bool,
 }
 
 impl UnusedFault {
-    /// Returns the warning that the `command` in this line had no effect.
+    /// Returns the fact that the `command` in this line had no effect.
     #[must_use]
     pub fn new(line: usize, command: &str, reason: NoEffect) -> Self {
-        Self { line, warning: RunWarning::Unused(command.to_owned(), reason), was_probed: false }
+        Self { line, command: command.to_owned(), reason, node: None, was_probed: false, is_optional: false }
     }
 
-    /// Adds the name of the node to the warning, since one command may order faults of several nodes.
+    /// Adds the node.
     #[must_use]
     pub fn of(self, node: NodeName) -> Self {
-        Self { warning: RunWarning::AtNode(Box::new(self.warning), node), ..self }
+        Self { node: Some(node), ..self }
+    }
+
+    /// Returns the finding, at the line of the command.
+    #[must_use]
+    pub fn finding(&self) -> Finding {
+        let mut finding = self.reason.finding();
+        let place = self.node.map(|node| format!(" on {node}")).unwrap_or_default();
+        finding.message = format!("`{}` had no effect{place}: {}", self.command, finding.message);
+        finding.operands.insert(0, self.command.clone());
+        finding.operands.extend(self.node.map(|node| node.to_string()));
+        if self.was_probed {
+            finding = finding.with_details("let time pass before the check, as with `wait 1s`");
+        }
+        finding.at(self.line).excused_if(self.is_optional)
     }
 }
 

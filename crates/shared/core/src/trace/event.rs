@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::{Incarnation, NamedService, NodeName, Span, Time};
 use crate::fault::{ClockFault, DiskFault, Stall, ThreadPlan};
+use crate::finding::Finding;
 use crate::store::Operation;
 use crate::trace::{
     ConnectionEvent, ConnectionName, FailureKind, LossReason, MessageCounts, MessageName, Problem, StopReason,
@@ -27,7 +28,6 @@ use crate::wire::disk::FileName;
 use crate::wire::program_disk::{DiskCall, DiskLoss, DiskOrder};
 use crate::wire::supervisor::BacklogMessage;
 use crate::wire::{Completion, StateChange};
-use crate::wording::RunWarning;
 
 /// Identifies the workload that a request belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -204,23 +204,15 @@ pub enum ScriptEvent<'a> {
         /// The content. Each line ends with a line break.
         text: &'a str,
     },
-    /// A warning to the user, which does not make the run fail.
+    /// A finding that is no failure: a gap or a note.
     Warning {
-        /// The number of the line in the script that the warning is about.
-        line: usize,
-        /// The warning, with its frozen text and its message.
-        warning: &'a RunWarning,
-        /// The message, with service names.
-        display: &'a str,
+        /// The finding, with service names. Only its signature is hashed.
+        finding: &'a Finding,
         /// More for people to read, such as the last line of a node's log, or an empty text. It may differ between runs
         /// that are otherwise equal, so it is in no trace, hash or golden file.
         details: &'a str,
         /// Further lines for the terminal, each after a line break. They are in no trace either.
         explanation: &'a str,
-        /// Whether a check has ended without a verdict. The first such warning says why.
-        is_undecided: bool,
-        /// Whether it is only advice or an expected result, and no gap.
-        is_note: bool,
     },
     /// Something is not as the script expects. The run continues, and fails at the end.
     Finding {
@@ -262,10 +254,10 @@ impl ScriptEvent<'_> {
             Self::Snapshot { line, name, text } => {
                 visitor.kind(33, "snapshot").saved("script_line", line).text("name", name).text("text", text)
             }
-            Self::Warning { line, warning, display, details: _, explanation: _, is_undecided, is_note: _ } => {
-                let visitor = visitor.kind(3, "warning").saved("script_line", line).text("text", warning.frozen());
-                let visitor = visitor.saved("display", display);
-                visitor.saved_if(*is_undecided, "undecided", true)
+            Self::Warning { finding, details: _, explanation: _ } => {
+                let visitor = visitor.kind(3, "warning").saved("script_line", finding.line.unwrap_or_default());
+                let visitor = visitor.text("text", finding.signature()).saved("display", finding.to_string());
+                visitor.saved_if(finding.is_undecided(), "undecided", true)
             }
             Self::Finding { line, text, kind, problems, explanation, abridged: _ } => {
                 let visitor = visitor.kind(4, "finding").saved("script_line", line).text("text", text);

@@ -7,7 +7,7 @@ use std::any::Any;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::base::{NodeName, SystemError, Time};
-use crate::gap::Gap;
+use crate::finding::Finding;
 use crate::machine::Payload;
 use crate::trace::{Event, FaultChange, MessageName, NodeEvent, PacketFate, ScriptEvent};
 
@@ -43,7 +43,7 @@ pub trait Observer {
     fn note_link_faults(&mut self, _faults: &[FaultChange]) {}
 
     /// Receives a gap that is not an event.
-    fn note_gap(&mut self, _gap: &Gap) {}
+    fn note_gap(&mut self, _gap: &Finding) {}
 }
 
 /// What a run produces only if an observer wants it, because it takes time.
@@ -231,7 +231,7 @@ impl Trace {
     }
 
     /// Passes a gap that is not an event to every observer.
-    pub fn note_gap(&mut self, gap: &Gap) {
+    pub fn note_gap(&mut self, gap: &Finding) {
         for observer in &mut self.observers {
             observer.note_gap(gap);
         }

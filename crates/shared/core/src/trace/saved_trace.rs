@@ -14,7 +14,7 @@ use serde_json::value::RawValue;
 
 use crate::base::{NodeName, SystemError};
 use crate::fault::ThreadPlan;
-use crate::gap::{Gap, MAY_NOT_REPEAT};
+use crate::finding::{Finding, MAY_NOT_REPEAT};
 use crate::trace::json_line::JsonLine;
 use crate::trace::migration::Migration;
 use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
@@ -42,7 +42,7 @@ pub struct TraceLines {
     /// The changes of the faults of links since the last event.
     faults: Vec<FaultChange>,
     /// The saved gaps that are not events. The last line gets them, because no record omits that one.
-    gaps: Vec<Gap>,
+    gaps: Vec<Finding>,
 }
 
 impl TraceLines {
@@ -84,7 +84,7 @@ impl Observer for TraceLines {
         if is_last { self.sink.flush() } else { Ok(()) }
     }
 
-    fn note_gap(&mut self, gap: &Gap) {
+    fn note_gap(&mut self, gap: &Finding) {
         // Other warnings may depend on the host. These explain a verdict, or why two records differ.
         if gap.is_undecided() || gap.message.starts_with(MAY_NOT_REPEAT) {
             self.gaps.push(gap.clone());

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::{Span, Time};
 use crate::fault::Stall;
-use crate::gap::Gap;
+use crate::finding::Finding;
 use crate::wire::assertion::{AssertionOutput, AssertionReport};
 use crate::wire::drive::{DriveRequest, DriveResponse};
 use crate::wire::json::write_json;
@@ -212,7 +212,7 @@ pub enum Observation {
     /// A thread is being held.
     Stall(Stall),
     /// Something could not be simulated or read.
-    Gap(Gap),
+    Gap(Finding),
     /// A process has read this file in the data directory, or has found it missing, after a crash undid a change of it.
     LossRead(String),
 }

@@ -1,24 +1,15 @@
-//! The texts that have two forms: a frozen one for files that users keep, and a message for people.
+//! The findings that several crates report, as types, each with its one message.
 //!
-//! Warnings, and the failures of commands after `!`, appear in the transcripts of runs that pass, and therefore in the
-//! golden files of users. So each entry of the tables here has two texts:
-//!
-//! - `frozen` goes into transcripts, the `text` of a trace and the trace hash. **It never changes.**
-//! - `message` goes to standard error and into reports. It may be reworded at any time. It defaults to `frozen`.
-//!
-//! Nodes are fields of their own type, so that they get their service names when an entry is rendered. In the commands
-//! that frozen texts suggest, they have their `id`.
-//!
-//! To add a warning or a failure, add an entry with its `frozen` text. If people should read a different text, add a
-//! `message`. To react to a failure, match on its kind in `trace/failure.rs`, and never on its message.
+//! An entry has the name of its [`Code`](crate::finding::Code). The fields in brackets are its operands, which golden
+//! files and IDs contain. Nodes are fields of their own type, so that they get their service names when an entry is
+//! rendered.
 
-/// Defines an enum from a table of variants, each with the arguments of `format!` for its two texts. `Display` writes
-/// the message.
-macro_rules! two_texts {
-    (@write $entry:expr, $formatter:expr) => { $formatter.write_str(&$entry.frozen()) };
-    (@write $entry:expr, $formatter:expr, $($message:tt)+) => { write!($formatter, $($message)+) };
+use crate::base::NodeName;
+
+/// Defines an enum from a table of variants, each with the arguments of `format!` for its message.
+macro_rules! messages {
     ($(#[$doc:meta])* $name:ident {
-        $($variant:ident $(($($field:ident: $type:ty),*))? => frozen($($frozen:tt)*) $(message($($message:tt)*))?,)*
+        $($variant:ident $(($($field:ident: $type:ty),*))? => ($($message:tt)*),)*
     }) => {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,22 +18,34 @@ macro_rules! two_texts {
             $($variant $(($($type),*))?,)*
         }
 
-        #[allow(unused_variables, clippy::match_same_arms, clippy::useless_format, reason = "each entry stands alone")]
-        impl $name {
-            /// Returns the text for transcripts, which never changes.
-            #[must_use]
-            pub fn frozen(&self) -> String {
-                match self {
-                    $(Self::$variant $(($($field),*))? => format!($($frozen)*),)*
-                }
-            }
-        }
-
-        #[allow(unused_variables, clippy::match_same_arms, reason = "each entry stands alone")]
+        #[allow(unused_variables, reason = "a field may be only an operand")]
         impl std::fmt::Display for $name {
             fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 match self {
-                    $(Self::$variant $(($($field),*))? => two_texts!(@write self, formatter $(, $($message)*)?),)*
+                    $(Self::$variant $(($($field),*))? => write!(formatter, $($message)*),)*
+                }
+            }
+        }
+    };
+}
+
+/// Does what `messages!` does, for variants that are findings.
+macro_rules! findings {
+    ($(#[$doc:meta])* $name:ident {
+        $($variant:ident $(($($field:ident: $type:ty),*))? => [$($operand:expr),*] ($($message:tt)*),)*
+    }) => {
+        messages! { $(#[$doc])* $name { $($variant $(($($field: $type),*))? => ($($message)*),)* } }
+
+        #[allow(unused_variables, reason = "a field may be only in the message")]
+        impl $name {
+            /// Returns the finding, without a line.
+            #[must_use]
+            pub fn finding(&self) -> $crate::finding::Finding {
+                match self {
+                    $(Self::$variant $(($($field),*))? => {
+                        $crate::finding::Finding::new($crate::finding::Code::$variant, self.to_string())
+                            $(.about($operand))*
+                    })*
                 }
             }
         }
@@ -52,5 +55,9 @@ macro_rules! two_texts {
 mod failures;
 mod warnings;
 
-pub use failures::{CommandFailure, Disagreement, identifier_of, log_in_words};
+pub use failures::{CommandFailure, Disagreement, log_in_words};
 pub use warnings::{DiskExitCause, NoEffect, RunWarning, UnchangedLink, UnreportedWrite};
+
+fn separated(nodes: &[NodeName], separator: &str) -> String {
+    nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(separator)
+}

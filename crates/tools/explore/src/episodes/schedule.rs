@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_commands::ServiceGoal;
 use splitbrain_core::base::{Draw, NodeName, Rng, Span};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::action::{Action, LinkAction, SelectedLinks, ServerAction, WorkloadSetup};
 use crate::episodes::calibration::{Calibration, STARTUP_LIMIT};
@@ -105,8 +105,8 @@ impl EpisodeRun<'_> {
         }
         schedule.begin(run, &plan)?;
         if self.calibration.goal.is_none() && plan.has_steered_workload() {
-            let impact = if self.liveness.is_requested() { Impact::Undecided } else { Impact::Warning };
-            run.runner.report_gaps([Gap::new(GapKind::Other, impact, NO_LIVENESS)])?;
+            let code = if self.liveness.is_requested() { Code::LivenessNotChecked } else { Code::SearchLimit };
+            run.runner.report_all([Finding::new(code, NO_LIVENESS)])?;
         }
         let mut stage = Stage {
             run,
@@ -140,7 +140,7 @@ impl EpisodeRun<'_> {
                 return Err(end);
             }
             if stage.has_role_named_leader == Some(false) {
-                stage.run.runner.report_gaps([Gap::warning(GapKind::Other, NO_LEADER)])?;
+                stage.run.runner.report_all([Finding::new(Code::SearchLimit, NO_LEADER)])?;
             }
             stage.active.clear();
             stage.hit.clear();

@@ -15,7 +15,7 @@ use crate::faults::testbed::Testbed;
 use crate::nemesis::Nemesis;
 use crate::plan::windows::{DEFAULT_FAULT_TIME, RECOVERY_TIME, SlotFaults, WindowKind};
 use crate::plan::{Origin, Plan, PlanLine, takes_time};
-use crate::run::finding::{FailureCause, Finding};
+use crate::run::finding::{FailureCause, ScheduleFailure};
 use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME};
 use crate::run::traffic::TrafficObserver;
 
@@ -154,7 +154,7 @@ impl ProgramSchedule {
     /// Returns the line of a failure, from 1, if a restart by the nemesis has waited there in vain for one of several
     /// servers. Other faults may cut the server off from its peers, so it need not become ready yet.
     #[must_use]
-    pub fn premature_wait(&self, executed: &Plan, failure: &Finding) -> Option<usize> {
+    pub fn premature_wait(&self, executed: &Plan, failure: &ScheduleFailure) -> Option<usize> {
         let FailureCause::NotReady { line } = failure.cause else { return None };
         let PlanLine { origin, action } = executed.lines.get(line.checked_sub(1)?)?;
         let is_drawn_restart = *origin == Origin::Fault && matches!(action, Action::Server(ServerAction::Restart(_)));
@@ -358,7 +358,7 @@ mod tests {
     fn premature_waits(schedule: &ProgramSchedule) -> Vec<String> {
         let faults = vec![ServerAction::Kill(SelectedNodes::All).into(), on(ServerAction::Restart, 2)];
         let plan = schedule.plan.with_faults(&[(schedule.plan.first_slot().position, faults)].into());
-        let failure = |line| Finding::new(FailureCause::NotReady { line }, "not ready", String::new());
+        let failure = |line| ScheduleFailure::new(FailureCause::NotReady { line }, "not ready", String::new());
         let lines = (0..=plan.lines.len()).filter_map(|line| schedule.premature_wait(&plan, &failure(line)));
         lines.map(|line| plan.lines[line - 1].to_string()).collect()
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use xxhash_rust::xxh3::xxh3_64;
 
-use splitbrain_commands::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFinding, ScriptOutcome};
+use splitbrain_commands::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure, ScriptOutcome};
 use splitbrain_core::base::{Time, Verdict};
 
 use crate::run::headline::{HeadlineRecorder, headline_of_death};
@@ -21,7 +21,7 @@ pub const KIND_LIMIT_REACHED: &str = "the run has no end";
 
 /// What is wrong with a run, whether a check, an invariant or the end of a server has shown it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct ScheduleFailure {
     /// What decides how a search treats the failure.
     pub cause: FailureCause,
     /// See [`Flaw::kind`](crate::Flaw::kind). It is only compared with the kinds of other failures.
@@ -70,7 +70,7 @@ impl FailureCause {
     }
 }
 
-impl Finding {
+impl ScheduleFailure {
     pub(crate) fn new(cause: FailureCause, kind: &str, text: String) -> Self {
         Self {
             cause,
@@ -140,10 +140,10 @@ impl Finding {
     }
 
     /// Classifies a failed check. Its text begins with a headline, if the recorder has one.
-    fn of_check(failed: &ScriptFinding, recorder: Option<&HeadlineRecorder>) -> Self {
+    fn of_check(failed: &ScriptFailure, recorder: Option<&HeadlineRecorder>) -> Self {
         let cause = match failed.program {
             Some(ProgramFailure::Exited) => FailureCause::Exit,
-            Some(ProgramFailure::NotReady) => FailureCause::NotReady { line: failed.line },
+            Some(ProgramFailure::NotReady) => FailureCause::NotReady { line: failed.finding.line.unwrap_or_default() },
             None if failed.check == "probe" => FailureCause::Outage,
             None => FailureCause::Check,
         };
@@ -151,7 +151,7 @@ impl Finding {
             Some(headline) => format!("{headline}\n{failed}"),
             None => failed.to_string(),
         };
-        let is_quoted = matches!(&failed.details.output[..], [line] if failed.text.contains(line.trim()));
+        let is_quoted = matches!(&failed.details.output[..], [line] if failed.finding.message.contains(line.trim()));
         if !is_quoted && !failed.details.output.is_empty() {
             text += &format!("\n  the output of the command:\n  | {}", failed.details.output.join("\n  | "));
         }
@@ -163,16 +163,16 @@ impl Finding {
         }
         let mut details = Box::new(failed.details.clone());
         if details.verbatim.is_empty() && failed.program.is_none() {
-            details.verbatim.clone_from(&failed.text);
+            details.verbatim.clone_from(&failed.finding.message);
         }
-        Self { details, ..Self::new(cause, &failed.identifier, text) }
+        Self { details, ..Self::new(cause, &failed.finding.identifier(), text) }
     }
 
     /// Returns why a run did not pass: what stopped it, or else its first failed check.
     pub(super) fn of(outcome: &ScriptOutcome, recorder: Option<&HeadlineRecorder>) -> Option<Self> {
         let stopped = |cause, kind| Some(Self::new(cause, kind, outcome.stopped.clone()?));
         match outcome.verdict {
-            Verdict::Failed => Some(Self::of_check(outcome.findings.first()?, recorder)),
+            Verdict::Failed => Some(Self::of_check(outcome.failures.first()?, recorder)),
             Verdict::NodeFault => {
                 let mut failure = stopped(FailureCause::NodeFault, KIND_NODE_FAULT)?;
                 if let Some(headline) = headline_of_death(outcome) {
@@ -196,11 +196,11 @@ fn short_hash(parts: &[&str]) -> String {
 
 /// The first failure that an observer of servers has found. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct FirstFailure(Rc<RefCell<Option<(Finding, Time)>>>);
+pub struct FirstFailure(Rc<RefCell<Option<(ScheduleFailure, Time)>>>);
 
 impl FirstFailure {
     /// Records a failure with its time, unless there was an earlier one.
-    pub fn note_at(&self, at: Time, failure: Finding) {
+    pub fn note_at(&self, at: Time, failure: ScheduleFailure) {
         self.0.borrow_mut().get_or_insert((failure, at));
     }
 
@@ -212,7 +212,7 @@ impl FirstFailure {
 
     /// Takes the failure out, if one was found.
     #[must_use]
-    pub fn take(&self) -> Option<Finding> {
+    pub fn take(&self) -> Option<ScheduleFailure> {
         self.0.take().map(|(failure, _)| failure)
     }
 }

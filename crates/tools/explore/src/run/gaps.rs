@@ -12,7 +12,7 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::counted;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Finding, GapKind, Severity};
 
 use crate::action::Action;
 use crate::plan::Plan;
@@ -37,7 +37,7 @@ pub struct GapTally {
 pub struct SearchGap {
     /// The gap as the first of these schedules has it.
     #[serde(flatten)]
-    pub gap: Gap,
+    pub gap: Finding,
     /// The user's command, whose line number differs between schedules.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -49,7 +49,7 @@ pub struct SearchGap {
 
 impl SearchGap {
     /// Returns a gap of a run of `plan`, unless it only says that a random fault came at a bad moment.
-    pub(super) fn of_run(mut gap: Gap, plan: &Plan) -> Option<Self> {
+    pub(super) fn of_run(mut gap: Finding, plan: &Plan) -> Option<Self> {
         use Action::*;
         let line = gap.line.take().and_then(|line| plan.lines.get(line.checked_sub(1)?));
         let command = match line.map(|line| &line.action) {
@@ -75,17 +75,17 @@ impl SearchGap {
     }
 
     /// Returns what gaps with the same cause have in common. Their messages differ in nodes, keys and counts.
-    fn key(&self) -> (Reverse<Impact>, GapKind, &Option<String>, Option<String>) {
+    fn key(&self) -> (Reverse<Severity>, GapKind, &Option<String>, Option<String>) {
         let Self { gap, command, .. } = self;
         let needs_words = command.is_none()
             && (gap.may_follow_from_faults() || matches!(gap.kind, GapKind::HostFallback | GapKind::Sanitizer));
         let words = if needs_words { Some(gap.message.replace(|it: char| it.is_ascii_digit(), "")) } else { None };
-        (Reverse(gap.impact), gap.kind, command, words)
+        (Reverse(gap.severity), gap.kind, command, words)
     }
 }
 
-impl From<Gap> for SearchGap {
-    fn from(gap: Gap) -> Self {
+impl From<Finding> for SearchGap {
+    fn from(gap: Finding) -> Self {
         Self { gap, command: None, schedules: 1, seeds: BTreeSet::new() }
     }
 }
@@ -158,7 +158,7 @@ impl GapTally {
         gaps.retain(|it| !it.gap.may_follow_from_faults() || it.schedules == schedules);
         for SearchGap { gap, .. } in &mut gaps {
             if gap.kind == GapKind::NoEvidence && self.undecided <= schedules / 2 {
-                gap.impact = Impact::Warning;
+                gap.severity = Severity::Warning;
             }
         }
         gaps
@@ -167,12 +167,19 @@ impl GapTally {
 
 #[cfg(test)]
 mod tests {
+    use splitbrain_core::finding::Code;
+
     use super::*;
 
-    fn tally(kind: GapKind, impact: Impact, seeds: impl IntoIterator<Item = u64>) -> GapTally {
+    fn tally(kind: GapKind, impact: Severity, seeds: impl IntoIterator<Item = u64>) -> GapTally {
         let mut tally = GapTally::default();
         for seed in seeds {
-            let gaps = [1, 2].map(|node| Gap::new(kind, impact, format!("s{node} in {seed}")).into());
+            let gaps = [1, 2].map(|node| {
+                let mut gap = Finding::new(Code::OptionIgnored, format!("s{node} in {seed}"));
+                gap.kind = kind;
+                gap.severity = impact;
+                gap.into()
+            });
             tally.add_schedule(seed, &gaps);
         }
         tally
@@ -180,7 +187,7 @@ mod tests {
 
     #[test]
     fn the_impact_on_a_search_follows_from_the_kind_and_the_share_of_schedules() {
-        use Impact::{Undecided, Warning};
+        use Severity::{Undecided, Warning};
         for (kind, impact, affected, expected) in [
             (GapKind::NoEffect, Warning, 9, None),
             (GapKind::NoEffect, Warning, 10, Some(Warning)),
@@ -191,14 +198,14 @@ mod tests {
             (GapKind::DataOutsideDisk, Undecided, 1, Some(Undecided)),
         ] {
             let gaps = tally(kind, impact, 1..=affected).of_search(10);
-            let found: Vec<_> = gaps.iter().map(|it| (it.gap.impact, it.schedules)).collect();
+            let found: Vec<_> = gaps.iter().map(|it| (it.gap.severity, it.schedules)).collect();
             assert_eq!(found, Vec::from_iter(expected.zip(Some(affected))), "{kind:?} in {affected} of 10");
         }
     }
 
     #[test]
     fn shards_add_up_to_the_tally_of_one_machine() {
-        let shard = |first, step| tally(GapKind::Inconclusive, Impact::Undecided, (first..=500).step_by(step));
+        let shard = |first, step| tally(GapKind::Inconclusive, Severity::Undecided, (first..=500).step_by(step));
         let mut sum = shard(2, 2);
         sum.add(&shard(1, 2));
         assert_eq!(sum, shard(1, 1));

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use splitbrain_checker::consistency::{Budget, Explanation, ModelName, explanation};
 use splitbrain_checker::history::{Call, CallLog, CallOutcome, History, Request};
-use splitbrain_commands::{ScriptFinding, ScriptOutcome};
+use splitbrain_commands::{ScriptFailure, ScriptOutcome};
 use splitbrain_core::base::{NamedServices, NodeName, SystemError, Time};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{Event, EventHeader, FailureKind, Interest, Measure, Observer, ScriptEvent};
@@ -65,16 +65,16 @@ impl HeadlineRecorder {
     }
 
     /// Returns the line for a finding, or `None` if the finding itself says as much.
-    pub fn headline(&self, finding: &ScriptFinding) -> Option<String> {
+    pub fn headline(&self, finding: &ScriptFailure) -> Option<String> {
         self.leaders.0.borrow().services.describe(|| self.describe(finding))
     }
 
-    fn describe(&self, finding: &ScriptFinding) -> Option<String> {
+    fn describe(&self, finding: &ScriptFailure) -> Option<String> {
         use FailureKind::{
             Divergence, DuplicateRequest, FailedProbe, ReorderedWrite, StaleRead, UnreadableLog, Violation,
         };
         if finding.program.is_some() {
-            return with_logged_error(&finding.text, &finding.evidence);
+            return with_logged_error(&finding.finding.message, &finding.finding.evidence);
         }
         let mut at = Time(u64::MAX);
         let seen = match (finding.check.as_str(), &finding.kind) {
@@ -87,7 +87,9 @@ impl HeadlineRecorder {
             (_, UnreadableLog { reason }) => format!("a restart would fail: {reason}"),
             // `workload durable` lists its lost writes, and shares only its name with `verify durable`.
             (_, FailureKind::InvalidWorkload) => return None,
-            ("durable", _) => format!("an acknowledged write can be lost: {}", finding.evidence.first()?.trim()),
+            ("durable", _) => {
+                format!("an acknowledged write can be lost: {}", finding.finding.evidence.first()?.trim())
+            }
             ("progress", Violation { reason } | FailedProbe { reason, .. }) => {
                 format!("clients are still waiting after all faults were cleared: {reason}")
             }

@@ -143,7 +143,7 @@ impl LiveRun {
         self.plan.lines.push(line);
         let statement = parse(&mut self.parser, self.plan.lines.len(), &text)?;
         self.may_flood |= may_flood(&statement);
-        self.runner.report_gaps(self.parser.take_warnings().gaps())?;
+        self.runner.report_all(self.parser.take_warnings().gaps())?;
         self.runner.prepare(std::slice::from_ref(&statement));
         self.runner.run(&statement)?;
         self.stop_on_finding()

@@ -17,14 +17,14 @@ use std::collections::BTreeSet;
 
 use splitbrain_commands::{OnFinding, RunOptions, Runner, ScriptOutcome, run_script_with_promises};
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding, Severity};
 use splitbrain_core::trace::Observer;
 use splitbrain_orchestrator::{InMemory, Interruption, ProtocolError, RunError, Spawner};
 use splitbrain_protocols::Protocol;
 
 use crate::plan::Plan;
 use crate::planted::PlantedBug;
-use crate::run::finding::{FailureCause, Finding, FirstFailure, KIND_PANIC};
+use crate::run::finding::{FailureCause, FirstFailure, KIND_PANIC, ScheduleFailure};
 use crate::run::gaps::SearchGap;
 use crate::run::headline::HeadlineRecorder;
 use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, may_flood, parse_schedule};
@@ -76,13 +76,13 @@ pub struct ScheduleOutcome {
     /// The lines that were executed. They repeat the run.
     pub plan: Plan,
     /// What is wrong with the run, if anything is.
-    pub failure: Option<Finding>,
+    pub failure: Option<ScheduleFailure>,
     /// The ID of that failure, if a search reports only the first schedule with each.
     pub failure_id: Option<String>,
     /// The failures of further rounds, each with its plan.
-    pub later_failures: Vec<(Plan, Finding)>,
+    pub later_failures: Vec<(Plan, ScheduleFailure)>,
     /// The failures that the user has accepted, which are not in `failure`. Only rounds can have several.
-    pub accepted: Vec<Finding>,
+    pub accepted: Vec<ScheduleFailure>,
     /// The number by which users know the schedule, if the search runs it in another order.
     pub number: Option<u64>,
     /// Whether the search has no such schedule, and no later one.
@@ -113,15 +113,13 @@ pub struct ScheduleOutcome {
 /// The outcome if a file or process of this machine has failed.
 impl From<SystemError> for ScheduleOutcome {
     fn from(error: SystemError) -> Self {
-        let failure = Finding::new(FailureCause::Environment, Verdict::Environment.name(), error.to_string());
+        let failure = ScheduleFailure::new(FailureCause::Environment, Verdict::Environment.name(), error.to_string());
         Self { failure: Some(failure), ..Self::default() }
     }
 }
 
 const NO_FAULT: &str = "no fault had an effect; choose other --faults, or let the nodes exchange messages meanwhile";
 const NO_DISK_CALL: &str = "no server changed anything in {data}, so a crash could lose nothing; keep the data there";
-const FORBIDDEN_RESPONSE: &str = "a client got a response that the servers' consistency model forbids, but the script \
-                                  does not check for that; end it with `verify all`";
 const NOTHING_TO_CHECK: &str =
     "there was nothing to check during or after the faults; add a check after them, or lengthen the workload";
 
@@ -143,7 +141,7 @@ impl RunConfig {
         let interruption = &self.options.interruption.clone();
         let script = match parse_schedule(text, protocol) {
             Ok(script) => script,
-            Err(errors) => return Replay::failed(Finding::invalid_script(errors)),
+            Err(errors) => return Replay::failed(ScheduleFailure::invalid_script(errors)),
         };
         let recorder = HeadlineRecorder::attach(&mut observers);
         let run = || {
@@ -173,7 +171,6 @@ impl RunConfig {
             mut runner, plan, early_judgments, supports_power_loss, is_supervised, events, may_flood, ..
         } = run;
         let mut is_supervised_timeout = false;
-        let mut has_forbidden_response = false;
         let mut finish = |end| {
             let result = match end {
                 Ok(()) => runner.end(),
@@ -181,14 +178,13 @@ impl RunConfig {
                 Err(RunEnd::Abandoned) if protocol.is_none() => runner.shut_down(),
                 Err(RunEnd::Finding | RunEnd::Abandoned) => Ok(()),
                 Err(RunEnd::Error(error)) => Err(error),
-                Err(RunEnd::Invalid(text)) => return Some(Finding::invalid_script(text)),
+                Err(RunEnd::Invalid(text)) => return Some(ScheduleFailure::invalid_script(text)),
             };
             if let Err(RunError::Node(failure)) = &result {
                 let is_timeout = matches!(failure.error, ProtocolError::StepTimeout { .. });
                 is_supervised_timeout = is_timeout && runner.cluster().capabilities(failure.node).supervisor;
             }
             let outcome = runner.outcome(&result);
-            has_forbidden_response = outcome.forbidden_response.is_some();
             failure_of(&outcome, recorder.as_ref(), may_flood, interruption)
         };
         // Servers still take steps while a run ends, so they may panic there too.
@@ -202,14 +198,15 @@ impl RunConfig {
         let uses_wall_clock = runner.cluster().goes_by_wall_clock();
         let assertions = runner.cluster().assertions();
         let is_unjudged = failure.is_none() && runner.judgments() <= early_judgments && !assertions.can_fail();
-        let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
+        let mut gaps: Vec<_> = runner
+            .gaps()
+            .iter()
+            .filter(|gap| gap.severity > Severity::Note)
+            .filter_map(|gap| SearchGap::of_run(gap.clone(), &plan))
+            .collect();
         // With state machines the search also chooses the operations, so a user has no remedy.
         if is_unjudged && protocol.is_none() && runner.verdict() == Verdict::Passed {
-            gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NOTHING_TO_CHECK).into());
-        }
-        if has_forbidden_response && failure.is_none() {
-            // No fault explains this, so it has a kind that counts even if only one schedule has it.
-            gaps.push(Gap::warning(GapKind::Inconclusive, FORBIDDEN_RESPONSE).into());
+            gaps.push(Finding::new(Code::NothingToCheck, NOTHING_TO_CHECK).into());
         }
         let unjudged = u64::from(is_unjudged);
         let evidence = Some(SearchEvidence {
@@ -255,11 +252,11 @@ impl RunConfig {
         };
         let mut outcome = self.drive(&mut drive, observers.into_iter().chain(watch).collect());
         if has_disks && !traffic.has_disk_call() {
-            outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_DISK_CALL).into());
+            outcome.gaps.push(Finding::new(Code::NoFaultEffect, NO_DISK_CALL).into());
         }
         // In real time, packets are not events.
         if !outcome.uses_wall_clock && !has_fault {
-            outcome.gaps.push(Gap::warning(GapKind::NoEffect, NO_FAULT).into());
+            outcome.gaps.push(Finding::new(Code::NoFaultEffect, NO_FAULT).into());
         }
         traffic.count_into(&mut outcome.tally);
         outcome.gaps.extend(load.warnings());
@@ -276,13 +273,13 @@ type RandomDriver<'d> = dyn Fn(&mut LiveRun, TrafficObserver) -> Result<(), RunE
 /// The result of executing a script.
 pub struct Replay {
     /// What is wrong with the run, if anything is.
-    pub failure: Option<Finding>,
+    pub failure: Option<ScheduleFailure>,
     /// Whether the run has passed. One without a failure may be undecided.
     pub has_passed: bool,
 }
 
 impl Replay {
-    fn failed(failure: Finding) -> Self {
+    fn failed(failure: ScheduleFailure) -> Self {
         Self { failure: Some(failure), has_passed: false }
     }
 }
@@ -293,20 +290,20 @@ fn failure_of(
     recorder: Option<&HeadlineRecorder>,
     may_flood: bool,
     interruption: &Interruption,
-) -> Option<Finding> {
+) -> Option<ScheduleFailure> {
     // If a time limit ended the run early, it has reached no limit of its own.
     let is_excused = outcome.verdict == Verdict::Undecided && (may_flood || interruption.early_end().is_some());
     if is_excused {
         return None;
     }
-    Some(Finding { is_debuggable: outcome.is_debuggable, ..Finding::of(outcome, recorder)? })
+    Some(ScheduleFailure { is_debuggable: outcome.is_debuggable, ..ScheduleFailure::of(outcome, recorder)? })
 }
 
 /// Calls `run`, and returns a panic as a failure: in memory, a server that panics unwinds into this thread.
-fn catching_panics<T>(protocol: Option<&Protocol>, run: impl FnOnce() -> T) -> Result<T, Finding> {
+fn catching_panics<T>(protocol: Option<&Protocol>, run: impl FnOnce() -> T) -> Result<T, ScheduleFailure> {
     catch_quietly(run).map_err(|panic| {
         let who = if protocol.is_some() { "a server" } else { "splitbrain" };
-        Finding::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {panic}"))
+        ScheduleFailure::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {panic}"))
     })
 }
 
@@ -342,7 +339,7 @@ pub fn drive_schedule(
     servers: impl Into<ServersUnderTest>,
     interruption: &Interruption,
     watch: &Watch<'_>,
-) -> (Plan, Option<Finding>) {
+) -> (Plan, Option<ScheduleFailure>) {
     let seen = FirstFailure::default();
     let outcome = servers.into().config(Box::new(InMemory), interruption).drive(driver, Vec::from_iter(watch(&seen)));
     (outcome.plan, seen.take().or(outcome.failure))

@@ -7,7 +7,7 @@ use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::machine::Machine;
 use splitbrain_core::trace::{Event, EventHeader, Interest, Observer, ServerActivity, ServerMachine};
 
-use crate::run::finding::{FailureCause, Finding, FirstFailure};
+use crate::run::finding::{FailureCause, FirstFailure, ScheduleFailure};
 
 /// A function that checks the servers, and returns what is wrong.
 type Check = dyn Fn(&[ServerMachine<'_>]) -> Result<(), String> + Send + Sync;
@@ -70,7 +70,7 @@ impl Observer for InvariantObserver {
         let broken = self.invariants.iter().find_map(|one| Some((&one.name, (one.check)(machines).err()?)));
         if let Some((name, found)) = broken {
             let text = format!("{name}: {found} (after a step of {server} at {at})");
-            self.found.note_at(at, Finding::new(FailureCause::Check, name, text));
+            self.found.note_at(at, ScheduleFailure::new(FailureCause::Check, name, text));
             self.invariants.clear();
         }
     }

@@ -25,7 +25,7 @@ use crate::action::{
     ServerAction,
 };
 use crate::plan::Plan;
-use crate::run::finding::{Finding, FirstFailure};
+use crate::run::finding::{FirstFailure, ScheduleFailure};
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::server_invariant::ServerInvariant;
 use crate::run::{ServersUnderTest, drive_schedule, run_watched_schedule};
@@ -199,7 +199,7 @@ pub(super) enum Epilogue {
 }
 
 /// The script of a run that has failed, and its failure.
-pub(super) type FailedScript = (Box<Plan>, Finding);
+pub(super) type FailedScript = (Box<Plan>, ScheduleFailure);
 
 impl ScopeSubject<'_> {
     pub(super) fn has_consensus(&self) -> bool {
@@ -238,7 +238,7 @@ impl ScopeSubject<'_> {
     }
 
     /// Executes a script as a user would, with the invariants.
-    pub(super) fn run(&self, plan: &Plan) -> Option<Finding> {
+    pub(super) fn run(&self, plan: &Plan) -> Option<ScheduleFailure> {
         let watch = |found: &FirstFailure| ServerInvariant::watch(self.invariants, found);
         run_watched_schedule(&plan.to_string(), self.servers, self.interruption, &watch).failure
     }

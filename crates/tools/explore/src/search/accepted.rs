@@ -6,11 +6,11 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::{beginning, counted};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::printed::on_one_line;
 
 use crate::run::ScheduleOutcome;
-use crate::run::finding::Finding;
+use crate::run::finding::ScheduleFailure;
 
 const ID_DIGITS: usize = 8;
 const MAX_MESSAGES: usize = 20;
@@ -20,7 +20,7 @@ const MAX_MESSAGE_LINES: usize = 3;
 /// A value of `--accept`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AcceptedFailure {
-    /// A [`Finding::id`] or a [`Finding::exact_id`], with or without the calls.
+    /// A [`ScheduleFailure::id`] or a [`ScheduleFailure::exact_id`], with or without the calls.
     pub id: String,
     /// Why the user accepts it.
     pub reason: String,
@@ -57,12 +57,12 @@ pub(super) fn identify(outcome: &mut ScheduleOutcome, accepted: &[AcceptedFailur
 }
 
 impl AcceptedFailure {
-    pub(super) fn covers(&self, failure: &Finding) -> bool {
+    pub(super) fn covers(&self, failure: &ScheduleFailure) -> bool {
         self.id == failure.id() || self.id == failure.exact_id() || failure.has_symptom(&self.id)
     }
 
     /// Counts a schedule. They must come in the order of their seeds.
-    pub(super) fn add_schedule(&mut self, seed: u64, failure: &Finding) {
+    pub(super) fn add_schedule(&mut self, seed: u64, failure: &ScheduleFailure) {
         self.seeds.insert(seed);
         let lines = failure.details.verbatim.lines().map(str::trim);
         let with_numbers: Vec<_> = lines.filter(|line| line.contains(char::is_numeric)).collect();
@@ -71,7 +71,7 @@ impl AcceptedFailure {
             let text = on_one_line(&beginning(&last, MAX_MESSAGE_CHARACTERS)).into_owned();
             // An ID that covers every call must not list the same message for each.
             let calls = if failure.has_symptom(&self.id) { BTreeSet::new() } else { failure.calls.clone() };
-            let exact_id = Finding { calls, ..failure.clone() }.exact_id();
+            let exact_id = ScheduleFailure { calls, ..failure.clone() }.exact_id();
             self.add_message(AcceptedMessage { seed, exact_id, text });
         }
     }
@@ -95,13 +95,13 @@ impl AcceptedFailure {
     }
 
     /// Returns a warning if the ID may have hidden another bug.
-    pub(super) fn gap(&self) -> Option<Gap> {
+    pub(super) fn gap(&self) -> Option<Finding> {
         let message = format!(
             "--accept {} covers messages with different numbers; if one of them is another bug, accept only the exact \
              IDs of the others",
             self.id
         );
-        (self.messages.len() > 1).then(|| Gap::warning(GapKind::Other, message))
+        (self.messages.len() > 1).then(|| Finding::new(Code::BroadAcceptance, message))
     }
 }
 

@@ -4,7 +4,7 @@
 //! The run has the script's own seed, whatever the seeds of the search, so all shards agree on its result. It waits
 //! where a schedule has faults, and then heals the network as a schedule does.
 
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Finding, GapKind};
 
 use crate::run::ScheduleOutcome;
 use crate::run::gaps::SearchGap;
@@ -25,7 +25,7 @@ pub(super) enum Baseline {
 
 impl Baseline {
     /// Adds gaps of the run with this seed. One that is undecided prevents the search.
-    pub(super) fn with_gaps(self, gaps: Vec<Gap>, seed: u64) -> Self {
+    pub(super) fn with_gaps(self, gaps: Vec<Finding>, seed: u64) -> Self {
         let Self::Searchable(mut all) = self else { return self };
         all.extend(gaps.into_iter().map(SearchGap::from));
         if all.iter().any(|it| it.gap.is_undecided()) {

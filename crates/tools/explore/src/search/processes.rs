@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use splitbrain_commands::RunOptions;
 use splitbrain_core::base::{Span, SystemError, listed};
 use splitbrain_core::fault::StallCommand;
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, TraceHash};
 use splitbrain_orchestrator::{HungThread, InMemory, Interruption};
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -16,7 +16,7 @@ use splitbrain_process::Processes;
 
 use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
-use crate::run::finding::{FailureCause, Finding};
+use crate::run::finding::{FailureCause, ScheduleFailure};
 use crate::run::gaps::SearchGap;
 use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
 use crate::shrink::Counterexample;
@@ -43,7 +43,7 @@ pub fn is_same_on_processes(
     let in_memory = hashed(servers.config(Box::new(InMemory), interruption));
     let on_processes = hashed(servers.config(Box::new(processes), interruption));
     // The two texts differ if a server fails: one is a panic message, and the other is about a process that exited.
-    let fails = |(failure, _): &(Option<Finding>, _)| {
+    let fails = |(failure, _): &(Option<ScheduleFailure>, _)| {
         failure.as_ref().is_some_and(|failure| matches!(failure.cause, FailureCause::Panic | FailureCause::NodeFault))
     };
     in_memory == on_processes || fails(&in_memory) && fails(&on_processes)
@@ -80,7 +80,7 @@ impl ProgramRunner {
     }
 
     /// Executes a plan. With `tail`, it ends at the first impossible response, or that long after its last line.
-    pub fn run(&self, plan: &Plan, tail: Option<Span>) -> Option<Finding> {
+    pub fn run(&self, plan: &Plan, tail: Option<Span>) -> Option<ScheduleFailure> {
         self.confirm_on_new_processes(&mut |run| replay(run, plan, tail, Vec::new())).failure
     }
 
@@ -140,7 +140,7 @@ impl ProgramRunner {
     }
 
     /// Returns a warning if the last run has left files that the next one finds.
-    fn inherited_files(&self) -> Option<Gap> {
+    fn inherited_files(&self) -> Option<Finding> {
         let mut files = self.processes.changed_files();
         files.retain(|path| !path.iter().any(|part| CACHES.iter().any(|cache| part == *cache)));
         if files.is_empty() {
@@ -157,7 +157,7 @@ impl ProgramRunner {
             "a run changed {names}{more}, which later runs inherit, so a schedule may pass or fail for that reason; \
              keep files in {{data}} or $SPLITBRAIN_DATA, or add {option} to `run`"
         );
-        Some(Gap::warning(GapKind::InheritedFiles, message))
+        Some(Finding::new(Code::InheritedFiles, message))
     }
 
     /// Executes a plan, and returns the threads that hang at its first failure.
@@ -231,7 +231,7 @@ mod tests {
             let runs = Cell::new(0);
             let outcome = runner.confirm_on_new_processes(&mut |_| {
                 runs.set(runs.get() + 1);
-                let flaw = Finding::new(FailureCause::NodeFault, "timeout", String::new());
+                let flaw = ScheduleFailure::new(FailureCause::NodeFault, "timeout", String::new());
                 let failure = (runs.get() <= failing_runs).then_some(flaw);
                 ScheduleOutcome { failure, is_supervised_timeout, ..Default::default() }
             });

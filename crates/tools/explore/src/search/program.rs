@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use splitbrain_commands::{InterceptFault, Statement};
 use splitbrain_core::base::log_target::SEARCH;
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::finding::GapKind;
 
 use crate::action::Action;
 use crate::episodes::calibration::Calibration;

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{Script, Statement};
 use splitbrain_core::base::{Shard, Verdict, counted};
-use splitbrain_core::gap::{Gap, GapKind, WarningPolicy, verdict_with};
+use splitbrain_core::finding::{Code, Finding, GapKind, VerdictPolicy, decide};
 use splitbrain_core::wire::Digest;
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -276,7 +276,7 @@ impl SearchReport {
                 counted(untested, "call"),
                 if untested == 1 { "its" } else { "their" }
             );
-            gaps.push(SearchGap { schedules: 0, ..Gap::warning(GapKind::NoEvidence, message).into() });
+            gaps.push(SearchGap { schedules: 0, ..Finding::new(Code::WeakSearch, message).into() });
         }
         if let Some(call) = tally.calls.first_untested_late_write()
             && self.shard.is_none()
@@ -286,13 +286,13 @@ impl SearchReport {
                 "`{call}` follows a fault, but comes only after the fault period, so it gets no fault; add a `wait` \
                  before `nemesis end` that outlasts the recovery"
             );
-            gaps.push(SearchGap { schedules: 0, ..Gap::warning(GapKind::NoEvidence, message).into() });
+            gaps.push(SearchGap { schedules: 0, ..Finding::new(Code::WeakSearch, message).into() });
         }
         gaps.extend(
             self.accepted.iter().filter_map(AcceptedFailure::gap).map(|gap| SearchGap { schedules: 0, ..gap.into() }),
         );
         let accepted: u64 = self.accepted.iter().map(|failure| failure.seeds.len() as u64).sum();
-        let verdict = verdict_with(Verdict::Passed, gaps.iter().map(|it| &it.gap), WarningPolicy::Allow);
+        let verdict = decide(gaps.iter().map(|it| &it.gap), None, VerdictPolicy::default());
         let undecided = match self.schedules {
             _ if !self.found.is_empty() => None,
             0 => Some(UndecidedSearch::NoSchedule),
@@ -524,7 +524,7 @@ mod tests {
     use splitbrain_protocols::PROTOCOLS;
     use xxhash_rust::xxh3::xxh3_64;
 
-    use crate::{FailureCause, Finding, ScheduleOutcome, Search, script_of_seed, search};
+    use crate::{FailureCause, ScheduleFailure, ScheduleOutcome, Search, script_of_seed, search};
 
     use super::*;
 
@@ -549,7 +549,7 @@ mod tests {
             findings,
             runner: &|_| {
                 Box::new(|seed| {
-                    let finding = Finding::new(FailureCause::Check, "odd", format!("{seed} is odd"));
+                    let finding = ScheduleFailure::new(FailureCause::Check, "odd", format!("{seed} is odd"));
                     let states = [0, 1, 2].map(|part| u32::try_from(seed * part / 3).unwrap()).into();
                     ScheduleOutcome {
                         failure: failing.contains(&seed).then_some(finding),

@@ -11,7 +11,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use splitbrain_commands::InterceptFault;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding, GapKind};
 
 use crate::run::ScheduleOutcome;
 use crate::run::call_tally::CallTally;
@@ -146,7 +146,7 @@ impl<'s> CallSweep<'s> {
         SweepPhase { schedules, order }
     }
 
-    fn gaps(&self, calls: &RoundCalls) -> Vec<Gap> {
+    fn gaps(&self, calls: &RoundCalls) -> Vec<Finding> {
         let parties = &self.setting.parties;
         let mut gaps = Vec::new();
         if let Some(group) = self.normal.groups.get(MAX_CALLS) {
@@ -154,16 +154,16 @@ impl<'s> CallSweep<'s> {
                 "the load makes more than {MAX_CALLS} different calls, such as `{}`; shorten it, or put a digit into each ID",
                 group.key
             );
-            gaps.push(Gap::new(GapKind::Inconclusive, Impact::Undecided, message));
+            gaps.push(Finding::new(Code::IncompleteSweep, message));
         } else if self.count() == 0 {
-            gaps.push(Gap::new(GapKind::NoEvidence, Impact::Undecided, NO_CALLS));
+            gaps.push(Finding::new(Code::NoCalls, NO_CALLS));
         }
         if let Some(call) = parties.late_writes(&calls.log).first() {
             let message = format!(
                 "`{call}` comes only after the fault period, so it gets no fault; if it is background work, add a `wait` \
                  before `nemesis end`"
             );
-            gaps.push(Gap::warning(GapKind::NoEffect, message));
+            gaps.push(Finding::new(Code::CallsNotSwept, message));
         }
         let has_untried_requests =
             |group: &&CallGroup| group.is_position && group.request_count() > MAX_TRIED_REQUESTS as u64;
@@ -174,13 +174,13 @@ impl<'s> CallSweep<'s> {
                 group.key,
                 group.request_count()
             );
-            gaps.push(Gap::warning(GapKind::NoEffect, message));
+            gaps.push(Finding::new(Code::CallsNotSwept, message));
         }
         if calls.has_datagrams {
-            gaps.push(Gap::warning(GapKind::NoEffect, DATAGRAMS));
+            gaps.push(Finding::new(Code::CallsNotSwept, DATAGRAMS));
         }
         if calls.log.iter().any(|call| call.is_in_period && parties.key_of(call).is_none()) {
-            gaps.push(Gap::warning(GapKind::NoEffect, LATE_NODES));
+            gaps.push(Finding::new(Code::CallsNotSwept, LATE_NODES));
         }
         gaps
     }

@@ -5,13 +5,13 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::action::intercept::InterceptAction;
 use crate::nemesis::program::ProgramSchedule;
 use crate::run::ScheduleOutcome;
 use crate::run::call_tally::{CallResult, CallTally, RequestTally};
-use crate::run::finding::Finding;
+use crate::run::finding::ScheduleFailure;
 use crate::search::accepted::{AcceptedFailure, identify};
 use crate::search::processes::ProgramRunner;
 use crate::shrink::Counterexample;
@@ -141,7 +141,7 @@ impl Trial<'_> {
     }
 
     /// Executes a round in a run of its own. Returns its failure, accepted or not.
-    fn run_alone(&mut self, round: &SweepRound) -> Option<Finding> {
+    fn run_alone(&mut self, round: &SweepRound) -> Option<ScheduleFailure> {
         let (outcome, seen) = execute(self.runner, self.setting.schedule, &[round.all_faults()]);
         let failure = outcome.failure.clone();
         self.conclude(round, outcome, &seen.into_iter().next().unwrap_or_default());
@@ -159,7 +159,7 @@ impl Trial<'_> {
         };
         self.record(round, calls, result, &mut outcome);
         if round.causes.is_empty() && has_missed_its_call(round, calls) {
-            outcome.gaps.push(Gap::new(GapKind::Inconclusive, Impact::Undecided, NOT_REPEATED).into());
+            outcome.gaps.push(Finding::new(Code::NotRepeated, NOT_REPEATED).into());
         }
         self.find_cause(&mut outcome);
         if let Some(accepted) = outcome.accepted.first()
@@ -187,7 +187,8 @@ impl Trial<'_> {
     /// Gives a failure its ID, or sets it aside as accepted. The ID covers only the calls that the failure needs.
     fn find_cause(&self, outcome: &mut ScheduleOutcome) {
         let accepted = self.setting.accepted;
-        let is_accepted_at_any_call = |failure: &Finding| accepted.iter().any(|known| failure.has_symptom(&known.id));
+        let is_accepted_at_any_call =
+            |failure: &ScheduleFailure| accepted.iter().any(|known| failure.has_symptom(&known.id));
         if !outcome.failure.as_ref().is_some_and(is_accepted_at_any_call) {
             self.shrink(outcome);
         }

@@ -156,10 +156,10 @@ mod tests {
     use crate::action::ServerAction::{Kill, Pause};
     use crate::action::tests::{between, on, wait_ms};
     use crate::action::{ClusterSetup, total_wait};
-    use crate::run::finding::{FailureCause, Finding};
+    use crate::run::finding::{FailureCause, ScheduleFailure};
 
     fn shrunk(actions: &[Action], fails: impl Fn(&Plan) -> bool) -> String {
-        let failure = Finding::new(FailureCause::Check, "all", String::new());
+        let failure = ScheduleFailure::new(FailureCause::Check, "all", String::new());
         let found = Counterexample::new(1, plan_of(None, actions), failure.clone());
         found.shrunk(&|plan| fails(plan).then(|| failure.clone())).plan.to_string()
     }
@@ -194,7 +194,7 @@ mod tests {
     fn the_failure_is_that_of_the_shorter_script_even_after_the_deadline() {
         let left = std::cell::Cell::new(3);
         let lines = |plan: &Plan| plan.actions().filter(|action| !matches!(action, Action::Seed(_))).count();
-        let failure = |plan: &Plan| Finding::new(FailureCause::Check, "all", lines(plan).to_string());
+        let failure = |plan: &Plan| ScheduleFailure::new(FailureCause::Check, "all", lines(plan).to_string());
         let run = |plan: &Plan| {
             left.set(left.get() - 1);
             (left.get() >= 0).then(|| failure(plan))

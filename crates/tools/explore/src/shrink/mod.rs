@@ -16,15 +16,15 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use crate::plan::Plan;
-use crate::run::finding::{FailureCause, Finding};
+use crate::run::finding::{FailureCause, ScheduleFailure};
 
 /// How many shorter plans are tried at most if each run lasts until it reaches a limit.
 const MAX_ATTEMPTS_AT_LIMIT: usize = 30;
 
 /// A function that executes a plan, and returns its failure.
-pub type Rerun<'r> = dyn Fn(&Plan) -> Option<Finding> + 'r;
+pub type Rerun<'r> = dyn Fn(&Plan) -> Option<ScheduleFailure> + 'r;
 
-/// A [`Finding`], and the plan that reproduces it.
+/// A [`ScheduleFailure`], and the plan that reproduces it.
 #[derive(Clone, Debug)]
 pub struct Counterexample {
     /// The seed that has generated the plan.
@@ -32,7 +32,7 @@ pub struct Counterexample {
     /// The plan, at least up to its failure.
     pub plan: Plan,
     /// What is wrong with its run.
-    pub failure: Finding,
+    pub failure: ScheduleFailure,
     /// Whether a program ran in real time, so that the plan may not fail again.
     pub uses_wall_clock: bool,
 }
@@ -40,7 +40,7 @@ pub struct Counterexample {
 impl Counterexample {
     /// Returns a counterexample in virtual time.
     #[must_use]
-    pub fn new(seed: u64, plan: Plan, failure: Finding) -> Self {
+    pub fn new(seed: u64, plan: Plan, failure: ScheduleFailure) -> Self {
         Self { seed, plan, failure, uses_wall_clock: false }
     }
 
@@ -51,13 +51,13 @@ impl Counterexample {
 
 /// Runs shorter plans, and caches the results: none is run twice, and after the deadline none can be run again.
 struct Attempts<'a> {
-    original: &'a Finding,
+    original: &'a ScheduleFailure,
     run: &'a Rerun<'a>,
-    by_script: RefCell<BTreeMap<String, Option<Finding>>>,
+    by_script: RefCell<BTreeMap<String, Option<ScheduleFailure>>>,
 }
 
 impl<'a> Attempts<'a> {
-    fn new(original: &'a Finding, run: &'a Rerun<'a>) -> Self {
+    fn new(original: &'a ScheduleFailure, run: &'a Rerun<'a>) -> Self {
         Self { original, run, by_script: RefCell::default() }
     }
 
@@ -69,7 +69,7 @@ impl<'a> Attempts<'a> {
     }
 
     /// Returns the failure of the shortest plan, which is the original one unless that plan was tried.
-    fn failure_of(self, plan: &Plan) -> Finding {
+    fn failure_of(self, plan: &Plan) -> ScheduleFailure {
         match self.by_script.take().remove(&plan.to_string()) {
             Some(Some(finding)) => finding,
             Some(None) | None => self.original.clone(),

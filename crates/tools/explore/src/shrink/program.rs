@@ -7,7 +7,7 @@ use crate::action::{Action, SelectedNodes, ServerAction, WorkloadSetup, total_wa
 use crate::nemesis::program::{ProgramSchedule, TAILS};
 use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
 use crate::plan::{Origin, Plan};
-use crate::run::finding::Finding;
+use crate::run::finding::ScheduleFailure;
 use crate::shrink::shrinker::{ShrinkableLine, Shrinker};
 use crate::shrink::simplification::single_faults;
 use crate::shrink::stalls::{fewest_stalls, without_incarnations};
@@ -26,7 +26,7 @@ impl Counterexample {
     pub fn shrunk_for_program(
         &self,
         schedule: &ProgramSchedule,
-        run: &dyn Fn(&Plan, Option<Span>) -> Option<Finding>,
+        run: &dyn Fn(&Plan, Option<Span>) -> Option<ScheduleFailure>,
         stalls_of: &dyn Fn(&Plan, Option<Span>) -> Vec<StallCommand>,
     ) -> Option<Self> {
         let whole = self.completed(schedule).plan;
@@ -318,7 +318,7 @@ mod tests {
     fn completed(schedule: &ProgramSchedule, faults: &[Action]) -> String {
         let slot = schedule.plan.first_slot().position;
         let plan = schedule.plan.with_faults(&[(slot, faults.to_vec())].into());
-        let found = Counterexample::new(1, plan, Finding::new(FailureCause::Check, "stale", String::new()));
+        let found = Counterexample::new(1, plan, ScheduleFailure::new(FailureCause::Check, "stale", String::new()));
         script_of(&found.completed(schedule).plan.faults()[&slot])
     }
 

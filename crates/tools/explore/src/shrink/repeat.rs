@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::nemesis::program::ProgramSchedule;
 use crate::plan::Plan;
-use crate::run::finding::Finding;
+use crate::run::finding::ScheduleFailure;
 use crate::shrink::Counterexample;
 
 /// How many times the final script is run.
@@ -34,7 +34,7 @@ impl Display for FailureCount {
 
 /// A function that executes a script and returns the failure of the run, if there is one. The outer `None` stands for a
 /// run that was ended early.
-pub type WallRun<'r> = dyn Fn(&Plan) -> Option<Option<Finding>> + Sync + 'r;
+pub type WallRun<'r> = dyn Fn(&Plan) -> Option<Option<ScheduleFailure>> + Sync + 'r;
 
 impl Counterexample {
     /// Returns the schedule with a shorter script, if one fails too, and how often that script fails.
@@ -56,7 +56,12 @@ impl Counterexample {
 
 /// Executes a script `runs` times. Returns in how many runs it had this failure, and the first of these
 /// failures.
-fn repeat(run: &WallRun<'_>, plan: &Plan, original: &Finding, runs: usize) -> (FailureCount, Option<Finding>) {
+fn repeat(
+    run: &WallRun<'_>,
+    plan: &Plan,
+    original: &ScheduleFailure,
+    runs: usize,
+) -> (FailureCount, Option<ScheduleFailure>) {
     let mut outcomes = Vec::new();
     while outcomes.len() < runs {
         let batch = outcomes.len()..runs.min(outcomes.len() + AT_ONCE);
@@ -92,7 +97,7 @@ mod tests {
     fn found(faults: &[Action]) -> Counterexample {
         let plan = schedule().plan;
         let plan = plan.with_faults(&[(plan.first_slot().position, faults.to_vec())].into());
-        Counterexample::new(1, plan, Finding::new(FailureCause::Check, "stale", "first".to_owned()))
+        Counterexample::new(1, plan, ScheduleFailure::new(FailureCause::Check, "stale", "first".to_owned()))
     }
 
     /// Every third run fails as long as the plan contains the cut.
@@ -103,7 +108,7 @@ mod tests {
         let has = |plan: &Plan, command: &str| plan.actions().any(|action| action.command() == command);
         let run = |plan: &Plan| {
             let is_third = begun.fetch_add(1, Ordering::Relaxed).is_multiple_of(3);
-            let failure = Finding::new(FailureCause::Check, "stale", "again".to_owned());
+            let failure = ScheduleFailure::new(FailureCause::Check, "stale", "again".to_owned());
             Some((is_third && has(plan, "cut")).then_some(failure))
         };
         let (shorter, count) = found(&faults).repeated(&schedule(), &run);

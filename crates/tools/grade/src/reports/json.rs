@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use serde_json::{Number, Value, json};
 use splitbrain_core::base::{NodeName, beginning, parse_decimal};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_diagram::visible;
 use splitbrain_golden::Basis;
 
@@ -48,7 +48,7 @@ struct SavedScript<'a> {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     services: &'a BTreeSet<NodeName>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    gaps: &'a BTreeSet<Gap>,
+    gaps: &'a BTreeSet<Finding>,
     #[serde(flatten)]
     basis: &'a Basis,
 }

@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use splitbrain_core::base::grouped;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_disk::{KeptChange, LOG_BYTES, LogLimit, MAX_OUTSIDE_FILES, RecoveredFile};
 use splitbrain_files::SurvivedFault;
 
 use crate::disk::ROOT;
 
-pub fn of_kept_change(node: &str, KeptChange { path, limit }: &KeptChange) -> Gap {
+pub fn of_kept_change(node: &str, KeptChange { path, limit }: &KeptChange) -> Finding {
     let size = format!("{} MiB", LOG_BYTES >> 20);
     let (cause, remedy) = match limit {
         LogLimit::Size => {
@@ -31,26 +31,30 @@ pub fn of_kept_change(node: &str, KeptChange { path, limit }: &KeptChange) -> Ga
         "the crash of {node} kept unsynced changes of {}, because {cause}; {remedy}, or sync them before the crash",
         file.escape_debug()
     );
-    Gap::new(GapKind::DiskModelLimit, Impact::LaterChecks, message)
+    Finding::new(Code::DiskModelLimit, message)
 }
 
-pub fn of_recovered_file(node: &str, RecoveredFile { path, fault, impact }: &RecoveredFile, is_in_image: bool) -> Gap {
+pub fn of_recovered_file(
+    node: &str,
+    RecoveredFile { path, fault, code }: &RecoveredFile,
+    is_in_image: bool,
+) -> Finding {
     let file = escaped(path);
     let cause = if *fault == SurvivedFault::CrashBeforeSync {
         format!("read unsynced data in {file} that was written before its crash")
     } else {
         format!("read data in {file} that was synced before its crash")
     };
-    of_outside_file(node, *impact, &cause, is_in_image)
+    of_outside_file(node, *code, &cause, is_in_image)
 }
 
-pub fn of_unfollowed_file(node: &str, path: &Path, is_in_image: bool) -> Gap {
+pub fn of_unfollowed_file(node: &str, path: &Path, is_in_image: bool) -> Finding {
     let count = grouped(MAX_OUTSIDE_FILES as u64);
     let cause = format!("wrote {} and at least {count} other files outside {{data}}", escaped(path));
-    of_outside_file(node, Impact::LaterChecks, &cause, is_in_image)
+    of_outside_file(node, Code::DataOutsideDisk, &cause, is_in_image)
 }
 
-fn of_outside_file(node: &str, impact: Impact, cause: &str, is_in_image: bool) -> Gap {
+fn of_outside_file(node: &str, code: Code, cause: &str, is_in_image: bool) -> Finding {
     let remedy = if is_in_image {
         "add the file's directory to the option `volumes`"
     } else {
@@ -58,7 +62,7 @@ fn of_outside_file(node: &str, impact: Impact, cause: &str, is_in_image: bool) -
     };
     let message =
         format!("{node} {cause}, but a crash affects only {{data}}; {remedy}, and keep scratch files in /run");
-    Gap::new(GapKind::DataOutsideDisk, impact, message)
+    Finding::new(code, message)
 }
 
 /// What a wiped server has done with a file from before the wipe.
@@ -69,7 +73,7 @@ pub enum OldFileUse {
     MovedIntoData,
 }
 
-pub fn of_file_older_than_wipe(node: &str, usage: OldFileUse, path: &Path, impact: Impact) -> Gap {
+pub fn of_file_older_than_wipe(node: &str, usage: OldFileUse, path: &Path, code: Code) -> Finding {
     let file = escaped(path);
     let cause = match usage {
         OldFileUse::Read => format!("read {file}, which it had opened for writing"),
@@ -79,7 +83,7 @@ pub fn of_file_older_than_wipe(node: &str, usage: OldFileUse, path: &Path, impac
         "{node} {cause} before the wipe, but `wipe` empties only {{data}}; \
          pass {{data}} to the program as its data directory, and keep scratch files in /run"
     );
-    Gap::new(GapKind::DataOutsideDisk, impact, message)
+    Finding::new(code, message)
 }
 
 fn escaped(path: &Path) -> String {

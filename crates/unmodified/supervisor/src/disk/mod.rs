@@ -37,7 +37,7 @@ use rustix::io::Errno;
 use splitbrain_container::{DiskConfig, FOLDER_OF_NODES, RawPath};
 use splitbrain_core::base::Draw;
 use splitbrain_core::fault::DiskAccess;
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
 use splitbrain_disk::{CallLabel, FileNotes, HostInode, LogLimit, PreparedChange, Space, StartedSync, UndoLog};
 use splitbrain_files::SurvivedFault;
@@ -74,7 +74,7 @@ pub struct Disk {
     calls: u64,
     /// The calls of this step, for the master.
     unreported_calls: Vec<DiskCall>,
-    unreported_gaps: Vec<Gap>,
+    unreported_gaps: Vec<Finding>,
     /// The files with losses that were read in this step.
     unreported_reads: Vec<String>,
     reported_survivals: BTreeSet<SurvivedFault>,
@@ -200,7 +200,7 @@ impl Disk {
     }
 
     /// Takes the gaps that the master has not seen.
-    pub fn take_gaps(&mut self) -> impl Iterator<Item = Gap> {
+    pub fn take_gaps(&mut self) -> impl Iterator<Item = Finding> {
         self.unreported_gaps.drain(..)
     }
 

@@ -2,7 +2,7 @@
 
 use std::{fs, io};
 
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::wire::program_disk::{DiskOrder, KeptChanges};
 use splitbrain_core::wire::supervisor::{Observation, SupervisorEvent};
 use splitbrain_disk::{HostInode, PowerLoss, SyncTarget, UndoLog};
@@ -73,7 +73,7 @@ impl Disk {
     }
 
     /// Returns what the power loss that comes next cannot test. It ends the processes `pids`.
-    fn gaps_of_power_loss(&mut self, pids: &[i32]) -> io::Result<Vec<Gap>> {
+    fn gaps_of_power_loss(&mut self, pids: &[i32]) -> io::Result<Vec<Finding>> {
         for change in self.log.kept_changes(&self.root)? {
             self.unreported_gaps.push(gaps::of_kept_change(&self.node_name, &change));
         }

@@ -92,10 +92,10 @@ impl Supervisor {
 
     fn check_use_after_wipe(&mut self, usage: OldFileUse, path: &Path, file: &Metadata) {
         let Some(name) = self.name_if_older_than_wipe(path, file) else { return };
-        let Some(impact) = SurvivorRead::after_wipe(&name, FileContent::of(path)).impact() else { return };
+        let Some(code) = SurvivorRead::after_wipe(&name, FileContent::of(path)).code() else { return };
         // Each start gets only one warning, since a store may have thousands of files.
         if let Some(wipe) = self.last_wipe.take() {
-            self.unreported_gaps.push(gaps::of_file_older_than_wipe(&wipe.node_name, usage, &name, impact));
+            self.unreported_gaps.push(gaps::of_file_older_than_wipe(&wipe.node_name, usage, &name, code));
         }
     }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::supervisor::Observation;
 
 use crate::descriptors::fd_link;
@@ -28,7 +28,7 @@ impl Stalls {
         if files.get(&path).is_some_and(|rivals| rivals.contains(&writer)) {
             let message = "several processes of one command write to the same file, but stalls do not hold them, so \
                            races between them are not tested; start them from the program of the `run` line";
-            self.unreported.push(Observation::Gap(Gap::new(GapKind::NoEffect, Impact::Undecided, message)));
+            self.unreported.push(Observation::Gap(Finding::new(Code::WritersNotHeld, message)));
             self.rival_writers = None;
         } else if !rivals.is_empty() && files.len() < MAX_FILES {
             files.entry(path).or_default().extend(rivals);

@@ -12,7 +12,7 @@ use nix::libc;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use splitbrain_container::{BackupConfig, PROJECT_FOLDER};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_disk::HostInode;
 use splitbrain_files::{Backup, BackupWriter, ChangeRecorder, RemovalRecorder};
 
@@ -101,7 +101,7 @@ impl Supervisor {
                      could not be saved first: {error}; remove it yourself, or set TMPDIR to another directory",
                     path.file_name().unwrap_or_default().display()
                 );
-                self.unreported_gaps.push(Gap::warning(GapKind::Other, message));
+                self.unreported_gaps.push(Finding::new(Code::UserFiles, message));
             }
             Err(Errno::PERM)
         })

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use splitbrain_commands::{Script, snapshot_names};
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::TakenSnapshots;
 use splitbrain_golden::{Mode, SystemFile};
 
@@ -85,7 +85,7 @@ impl FinishedRun<'_> {
                 more => (format!("{} golden files, including `{first}`, were", more + 1), "them"),
             };
             let text = format!("{files} not compared, because no `snapshot` command names {them}");
-            let gap = Gap::warning(GapKind::NoEvidence, text);
+            let gap = Finding::new(Code::GoldenFileUnused, text);
             tell(gap.in_script(&name));
             verdict = conclude(verdict, [&gap], self.arguments.warnings);
         }

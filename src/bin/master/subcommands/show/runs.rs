@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_commands::{RunOptions, check, own_program, parse_checked, run_script};
 use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::{NodeName, SystemError, ToolError, Verdict};
-use splitbrain_core::gap::Gap;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Memory, Observer, Sink, TraceError, TraceHash, TraceLines};
 use splitbrain_diagram::{Diagram, MAX_PICTURE_HEIGHT, read_diagram};
 use splitbrain_explore::planted::PlantedBug;
@@ -36,7 +36,7 @@ pub(super) struct ChosenRun<'a> {
 struct TracedRun {
     trace: PathBuf,
     verdict: Verdict,
-    gaps: Vec<Gap>,
+    gaps: Vec<Finding>,
     syscall_logs: Option<SyscallLogs>,
 }
 

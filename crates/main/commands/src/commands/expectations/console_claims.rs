@@ -1,7 +1,7 @@
 //! `expect output`, `expect outputs equal` and `expect exit`: what programs print, and whether they exit.
 
 use splitbrain_core::base::{NodeName, Span, Time, counted, limits};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding, GapKind};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_script::{ClaimSense, TextCondition};
@@ -79,7 +79,7 @@ fn note_checked_outputs(experiment: &mut Experiment, nodes: &[NodeName], sense: 
             let node = experiment.render(node);
             let message =
                 format!("{node} has printed nothing at all; if it buffers its output, use `console=terminal`");
-            experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))?;
+            experiment.report(Finding::new(Code::SilentProgram, message))?;
         }
     }
     Ok(())
@@ -183,7 +183,7 @@ fn warn_of_differing_exec(experiment: &mut Experiment, line: usize) -> Result<()
         "`expect outputs equal` compared what the servers themselves printed, and not the output of the `exec` in line \
          {line}, which differs between them; check that with `expect exec`"
     );
-    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
+    experiment.report(Finding::new(Code::ComparedOtherOutput, message))
 }
 
 /// Warns if equal outputs are only banners, which a broken program prints as well.
@@ -202,7 +202,7 @@ fn warn_of_startup_output(experiment: &mut Experiment, servers: &[NodeName]) -> 
     }
     let message = "`expect outputs equal` compared only what the servers printed when they started; first make them \
                    print their state, as with `all: COMMAND`";
-    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
+    experiment.report(Finding::new(Code::ComparedStartupOutput, message))
 }
 
 /// Compares what servers have printed, and names the first line in which one differs from the first server.

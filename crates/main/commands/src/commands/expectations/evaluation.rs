@@ -1,8 +1,8 @@
 //! Executes an `expect`: passes its claim to the check of that kind, and describes the result.
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::gap::{Gap, GapKind};
-use splitbrain_core::trace::{Exhibit, Problem};
+use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::trace::{Exhibit, FailureKind, Problem};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Claim, ClaimSense, Expectation, MessageCountClaim, Target, TextCondition};
@@ -17,7 +17,7 @@ use crate::commands::expectations::{Expect, lasting, message_counts};
 use crate::execution::report_held_exits;
 use crate::explanation::FailureSubject;
 use crate::inspection::quoted;
-use crate::judge::{CheckOutcome, CheckViolation, UndecidedCause};
+use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
 use crate::leaderless::note_missing_roles;
 use crate::roles::{Eligible, resolve_targets};
 use crate::state::{Experiment, NamedOperation};
@@ -37,7 +37,7 @@ pub(super) fn evaluate(
     if forbids_response && command.time.is_some_and(|time| time > Span::milliseconds(0)) {
         // This reads as "for that long", but an operation that has just begun passes at once.
         let text = "`not answered` with `within` checks only this instant; write `for` in place of `within`";
-        experiment.report_gap(Gap::warning(GapKind::NoEvidence, text))?;
+        experiment.report(Finding::new(Code::InstantNotAnswered, text))?;
     }
     // A wait for the first election counts toward `within`.
     let began = experiment.election_wait.began.unwrap_or(experiment.cluster.now());
@@ -227,8 +227,15 @@ fn describe_failure(
     } else {
         String::new()
     };
-    let problem = Problem::from(format!("{failure}{state}{hint}")).identified_as(failure.frozen() + &state);
-    Ok(CheckOutcome::Violated(CheckViolation::Problem(Box::new(Problem { exhibit, ..problem }))))
+    let text = format!("{failure}{state}{hint}");
+    let mut finding = Finding::new(Code::Unexpected, &text);
+    finding.operands = failure.finding().operands;
+    let problems = vec![Problem { exhibit, ..text.into() }];
+    Ok(CheckOutcome::Violated(CheckViolation::Property(RenderedViolation {
+        finding,
+        kind: FailureKind::Command,
+        problems,
+    })))
 }
 
 /// Returns whether the built-in gossip servers run, and no link has a fault or a message.

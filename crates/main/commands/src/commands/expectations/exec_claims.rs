@@ -1,7 +1,7 @@
 //! `expect exec`: runs a command at nodes, and retries it until it has the wanted output.
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::finding::GapKind;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_script::TextCondition;
 

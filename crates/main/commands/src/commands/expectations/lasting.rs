@@ -8,7 +8,7 @@ use std::cell::OnceCell;
 use std::rc::Rc;
 
 use splitbrain_core::base::{NodeName, Span, Time};
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::finding::GapKind;
 use splitbrain_script::{Claim, ClaimSense, Diagnostic, Expectation, PrintedPart, SourceSpan};
 
 use crate::claims::{CheckResult, check_claim, claim_holds, visible_state};

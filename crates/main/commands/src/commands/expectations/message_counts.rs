@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Span, Time, counted};
 use splitbrain_core::fault::MessageFilter;
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::finding::GapKind;
 use splitbrain_script::{
     ClaimSense, Diagnostic, LinkEnd, LinkWays, MessageCountClaim, NumberCondition, SourceSpan, Target, nearest_choice,
 };

@@ -1,7 +1,7 @@
 //! Waits for a claim about the state of the cluster, such as `expect stores equal within 5s`.
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_script::{Claim, PrintedPart};
 
 use crate::claims::{CheckResult, check_claim, claim_holds, servers_of, visible_state};
@@ -132,7 +132,7 @@ pub(super) fn describe_held_claim(
         // A script may be meant for clusters of any size.
         if experiment.servers.len() > 1 {
             experiment
-                .report_gap(Gap::warning(GapKind::NoEvidence, format!("{reason}; it needs two running servers")))?;
+                .report(Finding::new(Code::ComparedOneServer, format!("{reason}; it needs two running servers")))?;
         }
         return Ok(CheckOutcome::NotApplicable(reason));
     }

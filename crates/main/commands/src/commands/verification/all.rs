@@ -7,7 +7,7 @@
 //! judges the whole run again; and `final_reads.rs`, which looks for lost writes.
 
 use splitbrain_core::base::{Verdict, counted};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding, GapKind};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 
@@ -17,7 +17,7 @@ use crate::commands::verification::final_reads::inspect_writes;
 use crate::commands::verification::recovery::{CONVERGED, PROGRESS};
 use crate::commands::verification::review::review;
 use crate::commands::verification::{
-    ALL, DURABLE, LINEARIZABLE, MESSAGES, PropertyOutcome, RunCheck, SESSIONS, cause_in_transcript, conclude,
+    ALL, DURABLE, LINEARIZABLE, MESSAGES, PropertyOutcome, RunCheck, SESSIONS, cause_with_remedy, conclude,
     promised_checks, verdict_line,
 };
 use crate::judge::{CheckOutcome, UndecidedCause};
@@ -150,7 +150,7 @@ fn run_checks(experiment: &mut Experiment, evidence: &Evidence, checks: &[&RunCh
             note_late_convergence(experiment, cause)?;
         } else {
             results.has_problem = true;
-            experiment.conclude(CONVERGED, CheckOutcome::Undecided(cause_in_transcript(CONVERGED, &cause)))?;
+            experiment.conclude(CONVERGED, CheckOutcome::Undecided(cause_with_remedy(CONVERGED, &cause)))?;
         }
     }
     Ok(results)
@@ -163,14 +163,14 @@ fn note_late_convergence(experiment: &mut Experiment, cause: UndecidedCause) -> 
     experiment.conclude(CONVERGED, CheckOutcome::NotApplicable(cause.text))
 }
 
-/// Warns of skipped checks. This is not an event, so that the transcripts of such scripts stay as they are.
+/// Reports that the skipped checks leave too little.
 fn warn_of_skipped(experiment: &mut Experiment, introduction: &str, skipped: &[&str]) -> Result<(), RunError> {
     if skipped.is_empty() {
         return Ok(());
     }
     let names: Vec<_> = skipped.iter().map(|name| format!("`{name}`")).collect();
     let message = format!("{ALL}: {introduction} `verify` skipped {}", names.join(", "));
-    experiment.report_gap(Gap::warning(GapKind::NoEvidence, message))
+    experiment.report(Finding::new(Code::ChecksSkipped, message))
 }
 
 /// Returns whether clients have invoked operations, and none of them has shown anything about a key.

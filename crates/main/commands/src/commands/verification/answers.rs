@@ -7,9 +7,9 @@ use splitbrain_checker::consistency::{
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
 use splitbrain_core::base::Verdict;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 
-use crate::commands::verification::{PropertyOutcome, PropertyViolation};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation, conclude};
 use crate::judge::ResponseCheck;
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::RunError;
@@ -49,47 +49,53 @@ pub(super) fn check_history(experiment: &Experiment, evidence: &Evidence, guaran
     }
 }
 
-/// Notes which responses need no check at the end of the run, after the check `name`.
+/// Notes which responses need no further check, after the check `name`. A weaker or a stronger check than the promised
+/// one says nothing about the promise.
 pub(super) fn note_coverage(experiment: &mut Experiment, evidence: &Evidence, name: &str, outcome: &PropertyOutcome) {
-    let Some(check) = ResponseCheck::named(name) else { return };
     let promised = ResponseCheck::promised_by(experiment.consistency());
-    // Such a check asks for more than the servers promise, so it says nothing about their promise.
-    if promised == ResponseCheck::Sessions && check != promised {
-        return;
-    }
-    if matches!(outcome, PropertyOutcome::Violated(_)) {
-        experiment.judge.exempt_responses();
-        return;
-    }
-    experiment.judge.note_checked_responses(evidence.position());
-    if check != promised {
-        experiment.judge.relax_responses(check);
+    let implies_promise_is_broken = name == promised.name() || promised == ResponseCheck::Linearizable;
+    match outcome {
+        PropertyOutcome::Violated(_) if ResponseCheck::named(name).is_some() && implies_promise_is_broken => {
+            experiment.judge.exempt_responses();
+        }
+        _ if name == promised.name() => experiment.judge.note_checked_responses(evidence.position()),
+        _ => {}
     }
 }
 
-/// At the end of a run, has the responses checked that no command has checked.
-pub fn check_remaining_responses(experiment: &mut Experiment) {
-    let Some(evidence) = &experiment.evidence else { return };
+/// Judges the responses that no command has checked, once a run has ended or stopped.
+pub fn check_remaining_responses(experiment: &mut Experiment) -> Result<(), RunError> {
+    let Some(evidence) = experiment.evidence.clone() else { return Ok(()) };
     let promised = ResponseCheck::promised_by(experiment.consistency());
     let is_switched_off = experiment.settings.promises.get(promised.name()) == Some(&false);
-    // Servers with sockets promise only what `agreement consensus` says, and commands at nodes may write there too.
-    let promises_linearizable = promised == ResponseCheck::Linearizable;
-    let is_history_whole = experiment.sessions.were_used() && !experiment.has_other_writers;
-    let is_unpromised = experiment.settings.is_sampled() && !(promises_linearizable && is_history_whole);
-    if is_switched_off || is_unpromised || experiment.has_lost_disks() {
-        return;
+    // Servers with sockets promise only what `agreement consensus` says.
+    let is_unpromised = experiment.settings.is_sampled() && promised != ResponseCheck::Linearizable;
+    if is_switched_off || is_unpromised || experiment.judge.has_checked_responses(evidence.position()) {
+        return Ok(());
     }
-    if !experiment.judge.has_checked_responses(evidence.position()) {
-        experiment.judge.check_responses(&evidence.operations(), promised);
+    experiment.judge.note_checked_responses(evidence.position());
+    let mut end = evidence.position();
+    if experiment.has_lost_disks() {
+        end = end.min(experiment.judge.disks_intact_at().number);
     }
+    if experiment.settings.is_sampled() {
+        end = end.min(experiment.judge.history_whole_until());
+    }
+    let calls = history_until(&evidence.operations_outside_workloads(), end);
+    let Some(HistoryVerdict { text, problems, .. }) = promised.find_violation(&calls) else { return Ok(()) };
+    let kind = problems.first().and_then(|problem| problem.kind.clone());
+    let violation = PropertyViolation { text, problems, kind, precedes_damage: true };
+    experiment.on_behalf_of(None, |experiment| conclude(experiment, promised.name(), violation.into()))
 }
 
 /// Returns whether the script has damaged disks, and the history had already failed `check` before that.
 fn fails_before_damage(experiment: &Experiment, calls: &[Call], check: impl Fn(&[Call]) -> HistoryVerdict) -> bool {
-    if !experiment.has_lost_disks() {
-        return false;
-    }
-    let end = experiment.judge.disks_intact_at().number;
+    experiment.has_lost_disks()
+        && check(&history_until(calls, experiment.judge.disks_intact_at().number)).verdict == Verdict::Failed
+}
+
+/// Returns the history as it was at the position `end`.
+fn history_until(calls: &[Call], end: u64) -> Vec<Call> {
     let mut earlier: Vec<_> = calls.iter().filter(|call| call.begun.number <= end).cloned().collect();
     for call in &mut earlier {
         if call.ended.is_some_and(|ended| ended.number > end) {
@@ -97,7 +103,7 @@ fn fails_before_damage(experiment: &Experiment, calls: &[Call], check: impl Fn(&
             call.outcome = CallOutcome::Unknown;
         }
     }
-    check(&earlier).verdict == Verdict::Failed
+    earlier
 }
 
 /// Replaces the offer of `master show`, which would run the script on other servers.
@@ -114,17 +120,17 @@ pub(super) fn lacks_successful_read(operations: &[Call]) -> bool {
     has_only_failed_reads(operations) && !has_only_justified_refusals(operations)
 }
 
-/// Warns if `sessions` has held without a read. This is only a warning, because its guarantees promise no response.
+/// Reports a gap if `sessions` has held without a read.
 pub(super) fn warn_of_failed_reads(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
     if !lacks_successful_read(&evidence.operations()) {
         return Ok(());
     }
-    experiment.report_gap(failed_reads_gap(Impact::Warning))
+    experiment.report(failed_reads_gap())
 }
 
-pub(super) fn failed_reads_gap(impact: Impact) -> Gap {
+pub(super) fn failed_reads_gap() -> Finding {
     let message = format!("{NO_SUCCESSFUL_READ}; add a `get` that a correct server must answer");
-    Gap::new(GapKind::NoEvidence, impact, message)
+    Finding::new(Code::NoSuccessfulRead, message)
 }
 
 pub(super) fn check_sessions(experiment: &Experiment, evidence: &Evidence) -> PropertyOutcome {

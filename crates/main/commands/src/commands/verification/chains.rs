@@ -47,7 +47,7 @@ pub(super) fn shown_chains(experiment: &mut Experiment) -> Result<Vec<Chain>, Ru
                 let failure = CommandFailure::DumpFailed(server, "chain".to_owned(), reason);
                 // A `!` must not take this for the violation that it expects.
                 experiment
-                    .on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_finding(&failure))?;
+                    .on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_failure(&failure))?;
             }
             Inspected::NotShown | Inspected::Paused | Inspected::Dead => {}
         }

@@ -43,7 +43,7 @@ fn have_digests(experiment: &Experiment) -> bool {
 /// After the script, clears its faults, and requires that all servers come to show the same.
 pub fn compare_recovered_servers(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(command) = experiment.final_comparison.take() else { return Ok(()) };
-    if !experiment.judge.findings().is_empty() || experiment.judge.expects_wrong_data() {
+    if !experiment.judge.failures().is_empty() || experiment.judge.expects_wrong_data() {
         return Ok(());
     }
     if experiment.has_lost_disks() {

@@ -7,7 +7,7 @@
 
 use splitbrain_checker::consistency::Budget;
 use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::{Completion, ErrorCode};
@@ -101,7 +101,7 @@ pub(super) fn inspect_writes(experiment: &mut Experiment, evidence: &Evidence) -
 pub fn read_back(experiment: &mut Experiment) -> Result<(), RunError> {
     let Some(reads) = experiment.final_reads.take() else { return Ok(()) };
     let evidence = experiment.evidence.clone().expect("`verify` has had evidence");
-    if !experiment.judge.findings().is_empty() {
+    if !experiment.judge.failures().is_empty() {
         return Ok(());
     }
     let operations = evidence.operations();
@@ -146,14 +146,12 @@ fn read_and_report(experiment: &mut Experiment, evidence: &Evidence, reads: Fina
             note_skipped(experiment, "the servers do not support reads");
             Ok(())
         }
-        _ if may_blame_later_fault => {
-            report_unread_writes(experiment, Impact::Warning, &format!("{}; {LATER_FAULTS}", defect.text()))
-        }
+        _ if may_blame_later_fault => report_unread_writes(experiment, &format!("{}; {LATER_FAULTS}", defect.text())),
         // Eventual consistency does not promise a response. But `ERR_DEP` says that the server lacks a write.
         Defect::FailedRead { text, code }
             if experiment.consistency() == Consistency::Eventual && code != ErrorCode::DEPENDENCIES_NOT_SATISFIED =>
         {
-            report_unread_writes(experiment, if is_present { Impact::Warning } else { Impact::Undecided }, &text)
+            report_unread_writes(experiment, &text)
         }
         _ => report_defect(experiment, evidence, begin, defect),
     }
@@ -378,7 +376,7 @@ fn report_defect(
     let is_loss = matches!(defect, Defect::Loss(_));
     let is_eventual = experiment.consistency() == Consistency::Eventual;
     let (name, violation) = match defect {
-        Defect::IncompleteDump(text) => return experiment.report_gap(Gap::warning(GapKind::NoEvidence, text)),
+        Defect::IncompleteDump(text) => return experiment.report(Finding::new(Code::DumpLacksWrites, text)),
         Defect::Loss(problem) => (DURABLE, describe_loss(*problem)),
         Defect::FailedRead { text, .. } if !is_eventual => (DURABLE, describe_loss(text.into())),
         Defect::FailedRead { text, .. } | Defect::Difference(text) => {
@@ -403,7 +401,7 @@ fn report_defect(
             violation.text += &format!("\n{AFTER_THE_SCRIPT}");
             conclude(experiment, name, violation.into())
         }
-        PropertyOutcome::Undecided(cause) => report_unread_writes(experiment, Impact::Warning, &cause.text),
+        PropertyOutcome::Undecided(cause) => report_unread_writes(experiment, &cause.text),
         PropertyOutcome::Held(_) | PropertyOutcome::NotApplicable(_) => {
             unreachable!("a violation stays, or is excused")
         }
@@ -416,8 +414,8 @@ fn describe_loss(problem: Problem) -> PropertyViolation {
     PropertyViolation { problems: vec![problem], ..PropertyViolation::new(text) }
 }
 
-fn report_unread_writes(experiment: &mut Experiment, impact: Impact, reason: &str) -> Result<(), RunError> {
+fn report_unread_writes(experiment: &mut Experiment, reason: &str) -> Result<(), RunError> {
     let reason = reason.replace('\n', ": ");
     let message = format!("`verify all` could not read the writes back after the script: {reason}");
-    experiment.report_gap(Gap::new(GapKind::Inconclusive, impact, message))
+    experiment.report(Finding::new(Code::WritesNotReadBack, message))
 }

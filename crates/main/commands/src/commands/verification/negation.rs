@@ -4,7 +4,7 @@
 //! Anything else that goes wrong during the check, such as the exit of a server, fails the run as usual.
 
 use splitbrain_core::base::{Verdict, counted};
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::finding::GapKind;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::Consistency;
 
@@ -86,7 +86,6 @@ impl Results {
     ) -> Result<(), RunError> {
         match outcome {
             PropertyOutcome::Violated(violation) => {
-                // The wording of the evidence is not frozen, so the transcript has only the name.
                 experiment.transcribe(&format!("{name}: violated, as expected"))?;
                 if shows_wrong_data(name, experiment.consistency()) {
                     experiment.judge.expect_wrong_data();

@@ -269,8 +269,7 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
 fn find_divergence(experiment: &mut Experiment, limit: Span) -> Result<Option<PropertyViolation>, RunError> {
     let Stabilized { components, difference, .. } = let_servers_agree(experiment, limit)?;
     end_rounds(experiment, &components)?;
-    // Released IDs of these failures are made from the text alone.
-    Ok(difference.map(|difference| PropertyViolation::new(describe_divergence(limit, &difference).text)))
+    Ok(difference.map(|difference| describe_divergence(limit, &difference)))
 }
 
 /// Returns a violation by these nodes, which is inconclusive if a fault could explain it. `begin` is the time at which

@@ -12,7 +12,7 @@ use crate::commands::verification::{
 };
 use crate::judge::CheckOutcome;
 use crate::state::{Evidence, Experiment};
-use splitbrain_core::gap::GapKind;
+use splitbrain_core::finding::GapKind;
 use splitbrain_orchestrator::RunError;
 
 /// Returns the first check that does not hold any more. `checks` have held when the history ended at `position`.

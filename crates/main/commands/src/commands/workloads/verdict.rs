@@ -8,10 +8,9 @@ use splitbrain_checker::workload::{
     what_never_succeeded,
 };
 use splitbrain_core::base::{NodeName, beginning, counted, limits};
-use splitbrain_core::gap::{Gap, GapKind, REMEDIES};
+use splitbrain_core::finding::{Code, Finding, GapKind, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::printed::on_one_line;
-use splitbrain_core::wording::RunWarning;
 
 use crate::commands::workloads::access::has_lost_access;
 use crate::judge::{
@@ -58,7 +57,7 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     let held = CheckOutcome::held_for(responses, "response");
     experiment.conclude(name, if writes == WriteEvidence::Acknowledged { held } else { held.insufficient() })?;
     for gap in gaps {
-        experiment.report_gap(gap)?;
+        experiment.report(gap)?;
     }
     Ok(())
 }
@@ -117,7 +116,7 @@ fn is_silence_unproven(experiment: &Experiment, run: &WorkloadRun) -> bool {
 
 /// Adds to a report without problems what never succeeded, and the servers that stopped responding. Returns the gaps for
 /// those that are excused.
-fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut WorkloadReport) -> Vec<Gap> {
+fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut WorkloadReport) -> Vec<Finding> {
     if !report.problems.is_empty() {
         return Vec::new();
     }
@@ -200,7 +199,7 @@ fn remaining_faults(experiment: &Experiment, run: &WorkloadRun) -> Vec<String> {
 }
 
 /// Returns a gap if a workload that is valid proves little. It is not an event, so that transcripts do not depend on it.
-fn too_few_requests(run: &WorkloadRun, writes: WriteEvidence) -> Option<Gap> {
+fn too_few_requests(run: &WorkloadRun, writes: WriteEvidence) -> Option<Finding> {
     let what = if run.operations.iter().all(|call| call.is_last) {
         "sent only its final requests"
     } else if writes == WriteEvidence::NoneRequested {
@@ -209,7 +208,7 @@ fn too_few_requests(run: &WorkloadRun, writes: WriteEvidence) -> Option<Gap> {
         return None;
     };
     let text = format!("the {} workload {what}, so it proves little; {MORE_REQUESTS}", run.kind.name);
-    Some(Gap::warning(GapKind::NoEvidence, text))
+    Some(Finding::new(Code::IdleWorkload, text))
 }
 
 /// Prints the verdict, the metrics and the warnings, and keeps the metrics for `require`.
@@ -249,10 +248,10 @@ fn conclude_undecided(
 ) -> Result<(), RunError> {
     let (kind, remedy) =
         if is_inconclusive { (GapKind::Inconclusive, REMEDIES) } else { (GapKind::NoEvidence, MORE_SUCCESSES) };
-    let first = UndecidedCause::new(kind, reasons.remove(0)).in_transcript(remedy);
+    let first = UndecidedCause::new(kind, reasons.remove(0)).with_remedy(remedy);
     experiment.conclude(name, CheckOutcome::Undecided(first))?;
     for reason in reasons {
-        experiment.warn(&RunWarning::Undecided(kind, reason))?;
+        experiment.report_outcome(name, CheckOutcome::Undecided(UndecidedCause::new(kind, reason)))?;
     }
     Ok(())
 }
@@ -262,7 +261,7 @@ fn count_responses(calls: &[Call]) -> usize {
 }
 
 /// Returns the gap for a running server that has stopped responding. Without an `excuse`, its adapter may be the cause.
-fn excused_silence(server: NodeName, excuse: Option<Excuse>) -> Gap {
+fn excused_silence(server: NodeName, excuse: Option<Excuse>) -> Finding {
     let cause = match excuse {
         Some(excuse) => excuse.to_string(),
         None => "its adapter may not have reached it".to_owned(),
@@ -271,7 +270,7 @@ fn excused_silence(server: NodeName, excuse: Option<Excuse>) -> Gap {
         "{server} did not respond to the last requests of the workload, which is inconclusive because {cause}; \
          {REMEDIES}"
     );
-    Gap::warning(GapKind::Inconclusive, message)
+    Finding::new(Code::ExcusedSilence, message)
 }
 
 /// Returns the calls that are not those of the running workload.
@@ -299,13 +298,11 @@ fn counted_answers(count: u64) -> String {
 
 /// Returns the violation of a workload, which has at least one problem.
 fn describe_problems(name: &str, problems: Vec<Problem>) -> CheckOutcome {
-    // Frozen: the identifier of the finding is derived from these words.
-    let frozen = format!("{name} is not valid:\n{}", problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
-    let text = in_lines(name, &problems);
+    let finding = Finding::new(Code::InvalidWorkload, in_lines(name, &problems)).about(name);
+    let finding = finding.about(problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
     CheckOutcome::Violated(CheckViolation::Property(RenderedViolation {
+        finding,
         kind: FailureKind::InvalidWorkload,
-        text,
-        frozen,
         problems,
     }))
 }

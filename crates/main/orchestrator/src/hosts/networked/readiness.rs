@@ -1,6 +1,5 @@
 //! Finds out when a program with its own network is ready: it listens on a port, its log contains a text, or both.
 
-use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::net::{IpAddr, SocketAddr};
@@ -41,20 +40,6 @@ impl ReadinessSigns {
             None => None,
         };
         Ok(Self { port, text: spec.ready.clone() })
-    }
-}
-
-/// Says which conditions are not met. This text is frozen.
-impl fmt::Display for ReadinessSigns {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut unmet = Vec::new();
-        if let Some(port) = self.port {
-            unmet.push(format!("does not listen at TCP port {port} of its address"));
-        }
-        if let Some(text) = &self.text {
-            unmet.push(format!("has not said `{text}`"));
-        }
-        formatter.write_str(&unmet.join(", and "))
     }
 }
 
@@ -158,19 +143,6 @@ impl ReadinessProbe {
     /// Returns whether the program listens on the port, but only on a loopback address.
     pub fn listens_for_itself(&self) -> bool {
         self.awaited.port.is_some_and(|port| self.addresses.iter().any(|address| address.port() == port))
-    }
-
-    /// Returns what is probably wrong with a program that is not ready. This text is frozen.
-    pub fn advice(&self) -> String {
-        match self.awaited.port {
-            None => "is its standard output flushed?".to_owned(),
-            Some(_) if self.listens_for_itself() => "it listens at 127.0.0.1 only: let it bind 0.0.0.0".to_owned(),
-            Some(_) if self.addresses.is_empty() => "leave `port` out for UDP".to_owned(),
-            Some(_) => {
-                let addresses: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
-                format!("it listens at {}", addresses.join(", "))
-            }
-        }
     }
 
     /// Returns the error message: the unmet conditions, and the probable cause. `late` is empty, or ` within TIME`.

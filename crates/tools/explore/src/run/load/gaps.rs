@@ -5,7 +5,7 @@
 //! meant the load to meet the faults, if the network was idle during network faults, or if nothing reads the data back.
 
 use splitbrain_core::base::Span;
-use splitbrain_core::gap::{Gap, GapKind, Impact};
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::action::Action;
 use crate::run::gaps::SearchGap;
@@ -52,12 +52,12 @@ impl LoadObserver {
                 RunPhase::AfterWindow if is_idle && line.is_async() => BEGAN_LATE,
                 RunPhase::BeforeWindows | RunPhase::InWindow | RunPhase::AfterWindow => continue,
             };
-            gaps.push(line.gap(Gap::warning(GapKind::NoEvidence, problem)));
+            gaps.push(line.gap(Finding::new(Code::WeakLoad, problem)));
         }
         let has_workload = notes.load().any(|line| line.kind == Some(LoadKind::Workload));
         let has_fallen_silent = !notes.has_message_in_window && notes.load().any(|line| line.has_sent_message);
         if is_idle && has_network_faults && (has_workload || has_fallen_silent) {
-            gaps.push(Gap::warning(GapKind::NoEvidence, NO_REQUESTS).into());
+            gaps.push(Finding::new(Code::WeakLoad, NO_REQUESTS).into());
         }
         gaps
     }
@@ -71,13 +71,13 @@ impl LoadObserver {
         let periods = notes.lines.split_inclusive(|line| line.line.action == Action::EndPeriod);
         let mut warnings: Vec<_> = periods.filter_map(gap_of_blocking_lines).collect();
         for line in notes.activity.lines_of_idle_windows() {
-            warnings.push(notes.lines[line].gap(Gap::warning(GapKind::NoEffect, TOO_SHORT)));
+            warnings.push(notes.lines[line].gap(Finding::new(Code::ShortFaultPeriod, TOO_SHORT)));
         }
         if !notes.has_examined_servers
             && !has_assertions
             && let Some(line) = notes.load_that_was_over()
         {
-            warnings.push(line.gap(Gap::warning(GapKind::NoEvidence, NOT_READ_BACK)));
+            warnings.push(line.gap(Finding::new(Code::WeakLoad, NOT_READ_BACK)));
         }
         LoadGaps { broken: notes.gap_of_broken_load(), warnings }
     }
@@ -93,14 +93,14 @@ fn gap_of_blocking_lines(lines: &[LineNotes]) -> Option<SearchGap> {
     let longest = blocking.max_by_key(|line| line.duration)?;
     let message = "no fault begins or ends while a line blocks, and such lines take most of this fault period; start \
                    the load with `async` before `nemesis for`, and `await` it afterwards";
-    (blocked.times(2) > period).then(|| longest.gap(Gap::warning(GapKind::NoEffect, message)))
+    (blocked.times(2) > period).then(|| longest.gap(Finding::new(Code::ShortFaultPeriod, message)))
 }
 
 impl LoadNotes {
     fn gap_of_broken_load(&self) -> Option<SearchGap> {
         let has_load_in_window = self.load().any(|line| line.has_run_in_window);
         let load: Vec<_> = self.load().filter(|line| line.has_run_in_window || !has_load_in_window).collect();
-        let gap = Gap::new(GapKind::NoEvidence, Impact::Undecided, "this load never succeeded, even without faults");
+        let gap = Finding::new(Code::LoadNeverSucceeds, "this load never succeeded, even without faults");
         let first = load.first()?;
         load.iter().all(|line| line.has_only_failures()).then(|| first.gap(gap))
     }
@@ -129,7 +129,7 @@ impl LineNotes {
         self.counts.failed == self.counts.operations
     }
 
-    fn gap(&self, gap: Gap) -> SearchGap {
+    fn gap(&self, gap: Finding) -> SearchGap {
         SearchGap { command: Some(self.line.to_string()), ..gap.into() }
     }
 }

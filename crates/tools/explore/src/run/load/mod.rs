@@ -20,6 +20,7 @@ use serde_json::Value as Json;
 use splitbrain_checker::history::error_code;
 use splitbrain_commands::Statement;
 use splitbrain_core::base::{NodeName, Span, SystemError, Time, counted};
+use splitbrain_core::finding::GapKind;
 use splitbrain_core::trace::{
     Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, Observer, OperationEvent, ScriptEvent,
 };
@@ -443,7 +444,10 @@ impl LoadNotes {
                     self.lines[index].counts = LoadCounts::default();
                 }
             }
-            ScriptEvent::Warning { line, .. } if self.current.is_some_and(|(index, _)| index + 1 == *line) => {
+            ScriptEvent::Warning { finding, .. }
+                if finding.kind == GapKind::NoEffect
+                    && self.current.is_some_and(|(index, _)| finding.line == Some(index + 1)) =>
+            {
                 self.end(OperationKey::TypedLine, false);
             }
             ScriptEvent::Settled => self.end_line(at),

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
 use splitbrain_container::{FOLDER_OF_NODES, host_link_target};
-use splitbrain_core::gap::{Gap, GapKind};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_disk::{FileChange, HostInode};
 
 use crate::action::errno_of;
@@ -79,7 +79,7 @@ impl Supervisor {
         let message = "a node has removed some of your files from a directory in /tmp, /dev/shm or its copy of the \
                        project, and then added others; since that removal, its changes to the directory are private \
                        to the node, and end with the run; let it work in a copy that it makes with `cp -r`";
-        self.unreported_gaps.push(Gap::warning(GapKind::Other, message));
+        self.unreported_gaps.push(Finding::new(Code::UserFiles, message));
     }
 }
 

@@ -4,12 +4,15 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::FailureKind;
 use splitbrain_orchestrator::HungThread;
 
-/// A finding of a check.
+/// A failure, with what reports and searches need to know of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, Default)]
-pub struct ScriptFinding {
+pub struct ScriptFailure {
+    /// The code, the line, what is wrong, and what proves it.
+    pub finding: Finding,
     /// The name of the check: one of `verify`, a workload, or a command.
     pub check: String,
     /// The kind of the finding.
@@ -17,19 +20,11 @@ pub struct ScriptFinding {
     /// What has happened to a program, if that is the finding.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<ProgramFailure>,
-    /// The frozen name of what is broken, which a search reports as the kind of its flaw.
-    pub identifier: String,
     /// Why requests seem to have no answers, if the programs have shown that.
     pub cause: Option<String>,
-    /// The line of the script.
-    pub line: usize,
     /// The note that names the included file or the round of the command.
     #[serde(skip)]
     pub origin: Option<String>,
-    /// What is wrong, in one line.
-    pub text: String,
-    /// What proves it, line by line: operations with their answers, what servers hold, or the end of a log.
-    pub evidence: Vec<String>,
     /// What the run has recorded about the failed operation and the faults, line by line.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub explanation: Vec<String>,
@@ -41,7 +36,7 @@ pub struct ScriptFinding {
     pub details: FailureDetails,
 }
 
-/// A failure of a program with a network. Traces are frozen, and have these as [`FailureKind::Command`].
+/// A failure of a program with a network. Traces have these as [`FailureKind::Command`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProgramFailure {
     /// It has exited unexpectedly.
@@ -50,14 +45,10 @@ pub enum ProgramFailure {
     NotReady,
 }
 
-/// Writes the finding as on standard error, where each line of evidence begins with two spaces.
-impl fmt::Display for ScriptFinding {
+/// Writes the finding as on standard error.
+impl fmt::Display for ScriptFailure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.text)?;
-        for line in &self.evidence {
-            write!(formatter, "\n  {line}")?;
-        }
-        Ok(())
+        self.finding.fmt(formatter)
     }
 }
 

@@ -1,0 +1,684 @@
+//! The table of all codes of findings, with the class of each.
+//!
+//! Golden files and the IDs of failures contain the names, so a name stays as long as its meaning does. The manual's list
+//! of findings is made from this table, with the comments as its descriptions.
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use super::{FindingClass, GapKind};
+
+/// What decides whether a run has a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FindingSource {
+    /// The script and the steps of the nodes. The finding is an event, and appears in transcripts.
+    Script,
+    /// Also the host, a log, or the options of a tool. The finding is in no transcript and no trace hash.
+    Host,
+}
+
+/// The row of a code.
+#[derive(Clone, Copy, Debug)]
+pub struct CodeInfo {
+    /// The name in transcripts and reports.
+    pub name: &'static str,
+    /// What has happened, in one sentence.
+    pub description: &'static str,
+    /// What that means for the verdict.
+    pub class: FindingClass,
+    /// The group of the code in JSON reports.
+    pub kind: GapKind,
+    /// Whether the finding may depend on the host.
+    pub source: FindingSource,
+}
+
+macro_rules! codes {
+    ($($class:ident, $kind:ident, $source:ident { $(#[doc = $doc:literal] $variant:ident = $name:literal,)* })*) => {
+        /// What a finding is about.
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum Code {
+            /// A finding that another release has saved.
+            #[default]
+            Unknown,
+            $($(#[doc = $doc] $variant,)*)*
+        }
+
+        impl Code {
+            /// All codes that this release reports, in the order of the table.
+            pub const ALL: &[Self] = &[$($(Self::$variant,)*)*];
+
+            /// Returns the row of the code.
+            #[must_use]
+            pub const fn info(self) -> &'static CodeInfo {
+                match self {
+                    Self::Unknown => &UNKNOWN,
+                    $($(Self::$variant => const {
+                        &CodeInfo {
+                            name: $name,
+                            description: $doc.trim_ascii_start(),
+                            class: FindingClass::$class,
+                            kind: GapKind::$kind,
+                            source: FindingSource::$source,
+                        }
+                    },)*)*
+                }
+            }
+        }
+    };
+}
+
+const UNKNOWN: CodeInfo = CodeInfo {
+    name: "unknown",
+    description: "A finding that another release has saved.",
+    class: FindingClass::Note,
+    kind: GapKind::Other,
+    source: FindingSource::Host,
+};
+
+impl Code {
+    /// Returns the name in transcripts and reports, such as `already-paused`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.info().name
+    }
+
+    /// Returns the code with this name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|code| code.name() == name)
+    }
+}
+
+impl Serialize for Code {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.name())
+    }
+}
+
+impl<'de> Deserialize<'de> for Code {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self::named(&String::deserialize(deserializer)?).unwrap_or_default())
+    }
+}
+
+codes! {
+    Failure, Other, Script {
+        /// No order of the operations explains their responses and respects real time.
+        Linearizable = "linearizable",
+        /// No order of the operations explains their responses and keeps each client's own order.
+        Sequential = "sequential",
+        /// A client has lost one of the session guarantees.
+        Sessions = "sessions",
+        /// Two servers were leader in one term.
+        Leaders = "leaders",
+        /// The counts of sent, delivered and lost messages do not add up.
+        Messages = "messages",
+        /// An acknowledged write is lost.
+        Durable = "durable",
+        /// A blockchain is broken, or two have forked.
+        Chains = "chains",
+        /// A healthy majority has not served a client.
+        Available = "available",
+        /// Connected servers keep different states.
+        Converged = "converged",
+        /// A client could not write and read after all faults were cleared.
+        Progress = "progress",
+        /// The check of a workload has failed.
+        InvalidWorkload = "invalid-workload",
+        /// A response does not fit its request.
+        WrongResponse = "wrong-response",
+        /// The servers have not served a workload in time.
+        NoService = "no-service",
+        /// `stabilize` has reached its time limit.
+        NotConverged = "not-converged",
+        /// A blockchain that a command has read is broken.
+        BrokenChain = "broken-chain",
+        /// A server could not show its state.
+        DumpFailed = "dump-failed",
+        /// A snapshot asks for hashes of servers without a blockchain.
+        NoBlockchain = "no-blockchain",
+        /// The disk of a server cannot be simulated.
+        WritesNotReported = "writes-not-reported",
+        /// A disk fault needs a program under the supervisor.
+        OnlyForSupervised = "only-for-supervised",
+        /// A crash after some outputs needs the node protocol.
+        OutputsNotKnown = "outputs-not-known",
+        /// `flip` names no file.
+        FlipWithoutFile = "flip-without-file",
+        /// A server has not responded to `init` in time.
+        InitUnanswered = "init-unanswered",
+        /// A program has not become ready in time.
+        NotReady = "not-ready",
+        /// A program has exited although the script did not end it.
+        UnexpectedExit = "unexpected-exit",
+        /// A program with a restart policy keeps exiting without a fault.
+        CrashLoop = "crash-loop",
+        /// A health check has not passed in time.
+        Unhealthy = "unhealthy",
+        /// A program has exited after a typed line.
+        ExitAfterInput = "exit-after-input",
+        /// An assertion in a program has failed.
+        AssertionFailed = "assertion-failed",
+        /// A node has no console to type at.
+        NoConsole = "no-console",
+        /// A program has crashed while it shut down.
+        CrashDuringShutdown = "crash-during-shutdown",
+        /// A program has not exited in time after `stop`.
+        StopTimedOut = "stop-timed-out",
+        /// A command was to run on a dead node.
+        ExecAtDead = "exec-at-dead",
+        /// A command has exited with a code other than 0.
+        ExecFailed = "exec-failed",
+        /// A command has not finished in time.
+        ExecTimedOut = "exec-timed-out",
+        /// The node of a command has died.
+        ExecNodeDied = "exec-node-died",
+        /// A test under `drive` has sent an invalid order.
+        InvalidOrder = "invalid-order",
+        /// A test under `drive` has paused its own node.
+        TestPaused = "test-paused",
+        /// A workload has no servers.
+        NoServers = "no-servers",
+        /// A workload has no client nodes.
+        NoClientNodes = "no-client-nodes",
+        /// Requests to servers with sockets need virtual time.
+        RequestsInRealTime = "requests-in-real-time",
+        /// A command needs a running workload.
+        NoRunningWorkload = "no-running-workload",
+        /// The workload sends no requests to a server that a command names.
+        NotInWorkload = "not-in-workload",
+        /// `require` follows no workload.
+        NoWorkload = "no-workload",
+        /// `require` names a metric that the workload lacks.
+        UnknownMetric = "unknown-metric",
+        /// An `expect` does not hold.
+        Unexpected = "unexpected",
+        /// A `require` does not hold.
+        UnmetRequirement = "unmet-requirement",
+        /// The command after `must` has failed.
+        DidNotSucceed = "did-not-succeed",
+        /// The command after `!` has succeeded.
+        DidNotFail = "did-not-fail",
+    }
+
+    Failure, Other, Host {
+        /// A process of a server has died of its own crash signal.
+        ProgramCrashed = "program-crashed",
+    }
+
+    Failure, Sanitizer, Host {
+        /// A sanitizer or a race detector has reported a bug.
+        SanitizerReport = "sanitizer-report",
+    }
+
+    Undecided, NoEvidence, Script {
+        /// A check had nothing to examine.
+        NoEvidence = "no-evidence",
+        /// `verify all` does not know what the servers promise.
+        AgreementUnknown = "agreement-unknown",
+        /// `verify all` has examined nothing that the script did with the servers.
+        ChecksSkipped = "checks-skipped",
+        /// A check of responses has seen no read succeed.
+        NoSuccessfulRead = "no-successful-read",
+        /// A snapshot has captured nothing.
+        EmptySnapshot = "empty-snapshot",
+        /// A name from `let` stands for no server.
+        EmptyName = "empty-name",
+        /// A command after `!` fails only because of the punctuation of a word.
+        MisquotedWord = "misquoted-word",
+        /// A command has failed only because its program could not be started.
+        ProgramNotFound = "program-not-found",
+        /// A workload cannot send its requests to a server.
+        WorkloadCannotReach = "workload-cannot-reach",
+        /// A workload has sent no request that could show a bug.
+        IdleWorkload = "idle-workload",
+        /// A test under `drive` has never used a server.
+        ServersUnused = "servers-unused",
+    }
+
+    Undecided, NoEvidence, Host {
+        /// `go test` has printed a cached result.
+        CachedTest = "cached-test",
+        /// A schedule had no check during or after its faults.
+        NothingToCheck = "nothing-to-check",
+        /// The load of a search fails even without faults.
+        LoadNeverSucceeds = "load-never-succeeds",
+        /// A sweep has found no call between nodes.
+        NoCalls = "no-calls",
+        /// `crashes` has tested no point at which data could be lost.
+        NoCrashPoints = "no-crash-points",
+    }
+
+    Undecided, Inconclusive, Script {
+        /// A check could neither confirm nor rule out a violation.
+        Inconclusive = "inconclusive",
+        /// `verify all` could not read the written keys.
+        WritesNotReadBack = "writes-not-read-back",
+        /// A server was still printing at `expect outputs equal`.
+        OutputsUnsettled = "outputs-unsettled",
+        /// A program with a restart policy keeps exiting under a fault.
+        KeepsExiting = "keeps-exiting",
+    }
+
+    Undecided, Inconclusive, Host {
+        /// A sweep has not tried all of its faults.
+        IncompleteSweep = "incomplete-sweep",
+        /// A failure of a sweep has not happened again.
+        NotRepeated = "not-repeated",
+        /// A search could not check the liveness that was asked for.
+        LivenessNotChecked = "liveness-not-checked",
+    }
+
+    Undecided, NoEffect, Script {
+        /// `timeout=` does not reach these servers.
+        TimeoutNotApplied = "timeout-not-applied",
+        /// `intercept` cannot work with these nodes.
+        InterceptImpossible = "intercept-impossible",
+        /// The call that `intercept` waits for has not come.
+        CallNeverCame = "call-never-came",
+    }
+
+    Undecided, NoEffect, Host {
+        /// Stalls do not hold the processes of a command that write to one file.
+        WritersNotHeld = "writers-not-held",
+    }
+
+    Undecided, StaleStall, Host {
+        /// A `stall` has held no thread, or one in other code than it was written for.
+        StallMissed = "stall-missed",
+    }
+
+    Undecided, TruncatedOutput, Script {
+        /// The state that a server has shown is cut off.
+        TruncatedState = "truncated-state",
+    }
+
+    Undecided, UnreadableAssertion, Host {
+        /// A program has reported an assertion that cannot be read.
+        AssertionUnreadable = "assertion-unreadable",
+    }
+
+    Distortion, DiskModelLimit, Host {
+        /// A crash has kept unsynced data, because the simulated disk has reached a limit.
+        DiskModelLimit = "disk-model-limit",
+    }
+
+    Distortion, DataOutsideDisk, Host {
+        /// A server has recovered unsynced data from a file outside its data directory.
+        DataOutsideDisk = "data-outside-disk",
+    }
+
+    Miss, NoEffect, Script {
+        /// A command names a dead node.
+        Dead = "dead",
+        /// `wipe` names a running server.
+        StillAlive = "still-alive",
+        /// `pause` names a dead server.
+        PauseOfDead = "pause-of-dead",
+        /// `stop` names a paused server.
+        StopOfPaused = "stop-of-paused",
+        /// `stop` names a server without `network=`.
+        StopWithoutNetwork = "stop-without-network",
+        /// `exec` names a node without `network=`.
+        ExecWithoutNetwork = "exec-without-network",
+        /// A line was to be typed at a paused node.
+        InputForPaused = "input-for-paused",
+        /// A line was to be typed at a program that has exited.
+        InputForExited = "input-for-exited",
+        /// A program has not read a typed line in time.
+        InputUnread = "input-unread",
+        /// `clock` names a node that runs in real time.
+        ClockInRealTime = "clock-in-real-time",
+        /// `date` does not reach a server.
+        DateIgnored = "date-ignored",
+        /// `disk=` does not reach a server.
+        DiskModelIgnored = "disk-model-ignored",
+        /// The disk call at which a server should crash had passed.
+        CallPassed = "call-passed",
+        /// A server has not made the disk call at which it should crash.
+        CallNotReached = "call-not-reached",
+        /// `nominate` names a dead server.
+        NomineeDead = "nominee-dead",
+        /// `nominate` names a learner.
+        NomineeIsLearner = "nominee-is-learner",
+        /// A role needs a leader, and there is none.
+        RoleWithoutLeader = "role-without-leader",
+        /// A role needs a leader, and none was elected in time.
+        NoFirstElection = "no-first-election",
+        /// A role matches no server.
+        EmptyRole = "empty-role",
+        /// A role matches too few servers.
+        IncompleteRole = "incomplete-role",
+        /// `joinClient` names a client that a workload or `call` uses.
+        ClientIdInUse = "client-id-in-use",
+        /// A command selects no link.
+        NoSuchLink = "no-such-link",
+        /// `partition` has no servers to divide.
+        PartitionWithoutServers = "partition-without-servers",
+        /// `partition` puts all nodes on one side.
+        PartitionCutsNothing = "partition-cuts-nothing",
+        /// No message of the type that a fault names was sent while it was in force.
+        TypeNeverSent = "type-never-sent",
+        /// `flip` has found no file with a byte at its offset.
+        NoFileWithByte = "no-file-with-byte",
+        /// The offset of `flip` is past the end of the log.
+        NoSuchByte = "no-such-byte",
+        /// `verify` has cancelled a scheduled crash.
+        CrashCancelled = "crash-cancelled",
+        /// A later `crash` has replaced a scheduled one.
+        CrashReplaced = "crash-replaced",
+        /// A server has not reached the output at which it should crash.
+        TooFewOutputs = "too-few-outputs",
+        /// A server has not reached the disk call at which it should crash.
+        TooFewCalls = "too-few-calls",
+        /// A server has not sent the message at which it should crash.
+        NotSent = "not-sent",
+        /// The event that a `when` waits for has not occurred.
+        NeverTrue = "never-true",
+        /// A command does not apply to this kind of node, or at this point.
+        CommandIgnored = "command-ignored",
+        /// No server has started with the program of a `run` line.
+        ProgramNeverStarted = "program-never-started",
+    }
+
+    Miss, NoEffect, Host {
+        /// A server has kept the disk model of an earlier `run` line.
+        DiskModelKept = "disk-model-kept",
+    }
+
+    Miss, NoEvidence, Script {
+        /// An operation has timed out, or a write has failed, before any fault.
+        FailedWithoutFault = "failed-without-fault",
+        /// A server has not responded to the request with which a workload begins.
+        NoResponse = "no-response",
+        /// A server does not report the state that a command prints.
+        StateNotShown = "state-not-shown",
+        /// A server does not report the role that a command prints.
+        RoleNotReported = "role-not-reported",
+        /// `snapshot` comes before any server.
+        SnapshotWithoutServers = "snapshot-without-servers",
+        /// `await` names an operation that has not started.
+        NotStarted = "not-started",
+        /// The state that servers show lacks acknowledged writes.
+        DumpLacksWrites = "dump-lacks-writes",
+        /// A comparison of servers has found only one running.
+        ComparedOneServer = "compared-one-server",
+        /// `expect outputs equal` follows an `exec` whose outputs differ, and does not compare those.
+        ComparedOtherOutput = "compared-other-output",
+        /// `expect outputs equal` has compared only what servers print at their start.
+        ComparedStartupOutput = "compared-startup-output",
+        /// A check for missing output has met a program that may buffer all its output.
+        SilentProgram = "silent-program",
+        /// `expect not answered` with `within` checks only one instant.
+        InstantNotAnswered = "instant-not-answered",
+        /// The command after `!` has failed only because its node is dead.
+        ExecDidNotRun = "exec-did-not-run",
+    }
+
+    Miss, NoEvidence, Host {
+        /// The run has ended before a server responded to `init`.
+        NoInitResponse = "no-init-response",
+    }
+
+    Miss, UnreadableAssertion, Host {
+        /// A program has assertions, and runs in a way in which they are not read.
+        AssertionsNotRead = "assertions-not-read",
+    }
+
+    Miss, DataOutsideDisk, Host {
+        /// A wiped server still has files outside its data directory.
+        FilesSurviveWipe = "files-survive-wipe",
+    }
+
+    Miss, HostFallback, Host {
+        /// The host cannot show whether a wiped server reads files outside its data directory.
+        WipeUnwatched = "wipe-unwatched",
+    }
+
+    LostOutput, TruncatedOutput, Host {
+        /// A program has printed more than transcripts keep.
+        TruncatedOutput = "truncated-output",
+    }
+
+    Warning, NoEffect, Script {
+        /// `nemesis begin` comes inside a fault period.
+        FaultPeriodOpen = "fault-period-open",
+        /// `nemesis end` comes outside a fault period.
+        NoFaultPeriod = "no-fault-period",
+        /// `joinClient` names a dead server.
+        JoinOfDead = "join-of-dead",
+        /// An option has no meaning here.
+        OptionIgnored = "option-ignored",
+        /// A fault does not apply to the links of a built-in service.
+        ServiceExempt = "service-exempt",
+    }
+
+    Warning, NoEffect, Host {
+        /// No fault of a search has had an effect.
+        NoFaultEffect = "no-fault-effect",
+        /// The load of a search has left its faults too little time.
+        ShortFaultPeriod = "short-fault-period",
+        /// A sweep has left some calls out.
+        CallsNotSwept = "calls-not-swept",
+        /// An option of `master test` has selected nothing.
+        UnusedSelection = "unused-selection",
+    }
+
+    Warning, NoEvidence, Script {
+        /// No `await` prints the result of an `async` operation.
+        ResultNotAwaited = "result-not-awaited",
+        /// No `await` prints the output of an `async` command.
+        OutputNotAwaited = "output-not-awaited",
+    }
+
+    Warning, NoEvidence, Host {
+        /// The script has no commands.
+        EmptyScript = "empty-script",
+        /// A test has neither a check nor a golden file.
+        NothingChecked = "nothing-checked",
+        /// All tests are skipped.
+        NothingTested = "nothing-tested",
+        /// No script uses a golden file.
+        GoldenFileUnused = "golden-file-unused",
+        /// A test lacks a golden file.
+        GoldenFileMissing = "golden-file-missing",
+        /// The load of a search can show few bugs.
+        WeakLoad = "weak-load",
+        /// A search has not reached all that it could.
+        WeakSearch = "weak-search",
+        /// A program has exited with an error code after its stop signal.
+        ShutdownExitCode = "shutdown-exit-code",
+        /// The main process of an image does not pass the stop signal on.
+        NoStopHandler = "no-stop-handler",
+    }
+
+    Warning, MisleadingRole, Script {
+        /// A random role stands for other servers than on an earlier line, or overlaps another.
+        MisleadingRole = "misleading-role",
+    }
+
+    Warning, HostFallback, Script {
+        /// A program does not support lockstep, so the run continues in real time.
+        SwitchToRealTime = "switch-to-real-time",
+    }
+
+    Warning, HostFallback, Host {
+        /// The host lacks a feature, so the run may not repeat, or a protection is missing.
+        HostFallback = "host-fallback",
+        /// Real time has influenced the run.
+        MayNotRepeat = "may-not-repeat",
+    }
+
+    Warning, DataOutsideDisk, Host {
+        /// A server has read a file of its own that no disk fault can reach.
+        FileOutsideDisk = "file-outside-disk",
+    }
+
+    Warning, InheritedFiles, Host {
+        /// A run of a search has changed files that later runs find.
+        InheritedFiles = "inherited-files",
+    }
+
+    Warning, Sanitizer, Host {
+        /// A sanitizer cannot do a part of its work in virtual time.
+        SanitizerLimit = "sanitizer-limit",
+    }
+
+    Warning, UnreadableAssertion, Host {
+        /// A program has reported more different assertions than are kept.
+        TooManyAssertions = "too-many-assertions",
+    }
+
+    Warning, Other, Script {
+        /// An option of `run` is inside the quotes of its command.
+        MisplacedOption = "misplaced-option",
+        /// A crash has lost data that a server wrote and never reported to `disk`.
+        WriteLost = "write-lost",
+        /// A server has returned an element twice.
+        RepeatedElements = "repeated-elements",
+        /// Ctrl-C has interrupted a command at the prompt.
+        Cancelled = "cancelled",
+    }
+
+    Warning, Other, Host {
+        /// A word or a line of the script is probably not meant as it is written.
+        DoubtfulWord = "doubtful-word",
+        /// A program has logged an exception, or behaves in a way that suggests a bug.
+        ProgramHint = "program-hint",
+        /// Servers have sent very many messages in a short time.
+        MessageStorm = "message-storm",
+        /// A program with a restart policy has exited with an error without a fault.
+        RestartedAfterFailure = "restarted-after-failure",
+        /// A node has moved or removed files of the user, or was kept from that.
+        UserFiles = "user-files",
+        /// A history that `master check` reads is irregular.
+        IrregularHistory = "irregular-history",
+        /// The ID of an accepted failure covers several messages.
+        BroadAcceptance = "broad-acceptance",
+        /// A search has left out a part that does not apply to these servers.
+        SearchLimit = "search-limit",
+    }
+
+    Note, NoEffect, Script {
+        /// A command would end a server that is dead.
+        AlreadyDead = "already-dead",
+        /// A command would start a server that is running.
+        AlreadyRunning = "already-running",
+        /// `pause` names a paused server.
+        AlreadyPaused = "already-paused",
+        /// `resume` names a server that is not paused.
+        NotPaused = "not-paused",
+        /// `stop` names a program that has exited.
+        AlreadyExited = "already-exited",
+        /// A command would cancel a crash, and none is scheduled.
+        NoPendingCrash = "no-pending-crash",
+        /// All servers of a role are already as the command would leave them.
+        RoleAlreadyDone = "role-already-done",
+        /// A client is already connected to that server.
+        AlreadyJoined = "already-joined",
+        /// A client has no server to leave.
+        NothingToLeave = "nothing-to-leave",
+        /// A connection to break does not exist.
+        NotConnected = "not-connected",
+        /// A connection to create exists.
+        AlreadyConnected = "already-connected",
+        /// A link is already as the command would leave it.
+        LinkUnchanged = "link-unchanged",
+        /// All selected links are already as the command would leave them.
+        LinksUnchanged = "links-unchanged",
+        /// The nodes to isolate have no open link.
+        AlreadyIsolated = "already-isolated",
+        /// `reset` has found no open TCP connection.
+        NothingToReset = "nothing-to-reset",
+        /// No message was sent over the links of a fault.
+        NoMessage = "no-message",
+        /// A fault that affects messages at random has affected none.
+        MessagesSpared = "messages-spared",
+        /// Nothing has used a faulty clock.
+        ClockUnread = "clock-unread",
+        /// A clock already had this setting.
+        ClockUnchanged = "clock-unchanged",
+        /// A disk that skips syncs has got none.
+        NoSyncSkipped = "no-sync-skipped",
+        /// A slow disk has got no sync.
+        NoSyncDelayed = "no-sync-delayed",
+        /// A disk fault that acts at a crash has seen none.
+        NoPowerFailure = "no-power-failure",
+        /// A crash has found nothing unsynced to tear.
+        AllSynced = "all-synced",
+        /// A full disk has not made its server exit.
+        NoExitOnFullDisk = "no-exit-on-full-disk",
+        /// A failing disk has got no call.
+        NoCallFailed = "no-call-failed",
+        /// A disk to heal has no fault.
+        NoDiskFault = "no-disk-fault",
+        /// A disk to wipe was empty.
+        EmptyDisk = "empty-disk",
+        /// A crashed server had written nothing to its data directory.
+        NoDiskCalls = "no-disk-calls",
+        /// A paused node has had no input.
+        IdleWhilePaused = "idle-while-paused",
+    }
+
+    Note, NoEvidence, Script {
+        /// A paused server cannot print its state.
+        StateOfPaused = "state-of-paused",
+        /// A dead server cannot print its state.
+        StateOfDead = "state-of-dead",
+        /// A dead server has no role.
+        RoleOfDead = "role-of-dead",
+        /// `stabilize` has found no running server.
+        NothingToStabilize = "nothing-to-stabilize",
+        /// All servers have shown an empty state.
+        EmptyDumps = "empty-dumps",
+        /// The command of a snapshot has printed nothing.
+        SilentSnapshot = "silent-snapshot",
+        /// A command that only makes load has failed after a fault.
+        LoadFailed = "load-failed",
+    }
+
+    Note, NoEvidence, Host {
+        /// A program has crashed while it shut down, after a disk fault.
+        ExcusedCrash = "excused-crash",
+    }
+
+    Note, Inconclusive, Script {
+        /// A fault explains why a server missed the last requests of a workload.
+        ExcusedSilence = "excused-silence",
+    }
+
+    Note, UnreadableAssertion, Host {
+        /// A program has opened the file of assertions, and written nothing.
+        NoAssertionWritten = "no-assertion-written",
+    }
+
+    Note, Other, Script {
+        /// A write has certainly not been applied.
+        WriteFailed = "write-failed",
+        /// A write may or may not have been applied.
+        WriteUncertain = "write-uncertain",
+        /// A read has failed.
+        ReadFailed = "read-failed",
+        /// A program has exited because of a disk fault.
+        DiskExit = "disk-exit",
+        /// A server joins during a partition, and is isolated.
+        JoinsPartition = "joins-partition",
+        /// A service starts during a partition, and is isolated.
+        ServiceJoinsPartition = "service-joins-partition",
+        /// `partition` isolates the servers that it does not name.
+        InNoGroup = "in-no-group",
+        /// Nothing can be committed until more members have joined.
+        MajorityJoinsLater = "majority-joins-later",
+        /// A client's first server is dead.
+        FirstChoiceDead = "first-choice-dead",
+        /// A command changes only the link of a dead server.
+        ConnectionOfDead = "connection-of-dead",
+        /// A command changes only the links of a dead server.
+        LinksOfDead = "links-of-dead",
+    }
+
+    Note, Other, Host {
+        /// Operations have got no response. Under `--strict` the run is undecided.
+        Unanswered = "unanswered",
+    }
+}
