@@ -9,6 +9,7 @@ use splitbrain_core::base::{NodeKind, NodeName, limits};
 use splitbrain_core::store::Operation;
 
 use crate::command::CommandInfo;
+use crate::may::{MAY_INFO, without_may};
 use crate::parameter::Parameter;
 use crate::parser::LineParser;
 use crate::reference::Role;
@@ -110,10 +111,11 @@ impl<A: Clone> LineParser<A> {
         let following = |mark: &&str| line.rfind(*mark).map(|at| at + mark.len());
         let begin = BEFORE_COMMANDS.iter().filter_map(following).max().unwrap_or(0);
         // Servers follow the `=` of `let`.
-        let begin = if line.trim_start().starts_with("let ") { 0 } else { begin };
-        let node = line[..begin].trim().strip_suffix(':').and_then(|node| node.parse::<NodeName>().ok());
-        let spaces = line[begin..].len() - line[begin..].trim_start().len();
-        (begin + spaces, self.console.or(node).map(|node| node.kind))
+        let begin = if without_may(line).trim_start().starts_with("let ") { 0 } else { begin };
+        let node = without_may(&line[..begin]).trim().strip_suffix(':').and_then(|node| node.parse::<NodeName>().ok());
+        let console = self.console.or(node).map(|node| node.kind);
+        let command = if console.is_some() { &line[begin..] } else { without_may(&line[begin..]) };
+        (line.len() - command.trim_start().len(), console)
     }
 
     /// Returns whether the parser finds no error up to the end of `word`, if it follows `before`. Later
@@ -128,7 +130,10 @@ impl<A: Clone> LineParser<A> {
 /// Returns the names of all commands in a script or at a console, with their descriptions.
 fn names<A>(table: &'static Table<A>, console: Option<NodeKind>) -> Vec<(&'static str, &'static CommandInfo)> {
     match console {
-        None => table.commands().flat_map(|command| command.names().map(move |name| (name, command))).collect(),
+        None => {
+            let commands = table.commands().chain([&*MAY_INFO]);
+            commands.flat_map(|command| command.names().map(move |name| (name, command))).collect()
+        }
         Some(kind) => {
             let names = table.console_names.iter().filter(|known| known.form.of == kind);
             names.map(|known| (known.name, &table.entries[known.command].info)).collect()

@@ -27,6 +27,7 @@ mod doubtful_words;
 mod excerpt;
 mod expansion;
 mod formatting;
+mod may;
 mod names;
 mod nearest;
 mod notation;
@@ -57,6 +58,7 @@ pub use expansion::{
     DivertedInclude, ExpandedLine, diverted_includes, expand_each, format_source, matrix, with_parameters,
 };
 pub use formatting::{convert, have_same_plan, keeps_plan_with, reformat};
+pub use may::{MAY, MAY_INFO};
 pub use nearest::{nearest, nearest_choice};
 pub use notation::{Notation, SKELETON};
 pub use parameter::{ArgumentPosition, Parameter, Syntax};

@@ -15,6 +15,7 @@ use std::ops::Range;
 use splitbrain_core::base::{NamedService, NamedServices, NodeKind, NodeName};
 
 use crate::consoles::{Consoles, LineReader};
+use crate::may::without_may;
 use crate::reference::{NamedServers, NodeReference, Role, ServiceStart, SourceSpan, Target, looks_like_a_name};
 
 pub(super) use joined_nodes::{JoinedNode, JoinedNodes, NodeId, SoughtId};
@@ -80,7 +81,7 @@ pub(super) fn names_nodes(text: &str) -> bool {
 
 /// Returns the name that a line gives to servers, or tries to: `let old = leader`, `let old leader`, `old = leader`.
 pub(super) fn name_given_by(line: &str) -> Option<&str> {
-    let mut words = line.split_whitespace();
+    let mut words = without_may(line).split_whitespace();
     let name = match (words.next()?, words.next()?) {
         ("let", word) => word.split(['=', ':']).next()?,
         (word, "=") => word,

@@ -9,6 +9,7 @@
 mod console;
 mod definitions;
 mod guesses;
+mod optional;
 mod order;
 mod parsed_lines;
 mod skipped_checks;
@@ -39,6 +40,8 @@ use crate::source_line::{LineOrigin, SourceLine};
 use crate::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
 use crate::words::{SPACES, TypedCommand, Words, command_name};
 use crate::{expansion, yaml};
+
+pub(super) use optional::misplaced_may;
 
 /// The deepest nesting of commands in one line.
 const MAX_NESTING_DEPTH: usize = 8;

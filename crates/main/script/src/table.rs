@@ -16,6 +16,7 @@ use crate::assignment::Assignment;
 use crate::command::{CommandInfo, ConsoleForm, Phase};
 use crate::consoles::Consoles;
 use crate::doubtful_words::DoubtfulWords;
+use crate::may::{MAY, MAY_INFO};
 use crate::parameter::{Parameter, Syntax};
 use crate::quoting::quote_all;
 use crate::reference::{NodeReference, Role, SourceSpan, Target};
@@ -122,6 +123,11 @@ impl<A> Table<A> {
     #[must_use]
     pub fn find(&self, name: &str) -> Option<&CommandInfo> {
         self.names.get(name).map(|index| &self.entries[*index].info)
+    }
+
+    /// Returns the description of a command or of `may`, which a line can begin with as well.
+    pub(super) fn find_with_may(&self, name: &str) -> Option<&CommandInfo> {
+        if name == MAY { Some(&MAY_INFO) } else { self.find(name) }
     }
 
     /// Returns whether a line ends a script in lines. Later lines are not parsed.
@@ -300,7 +306,16 @@ impl<A> Statement<A> {
     #[must_use]
     pub fn canonical(&self) -> String {
         let mut line = String::with_capacity(USUAL_LENGTH);
-        self.write(&mut line);
+        self.write(&mut line, true);
+        line
+    }
+
+    /// Returns the canonical text without any `may`, also without that of a nested command. It identifies what the
+    /// statement does, which `may` does not change.
+    #[must_use]
+    pub fn canonical_without_may(&self) -> String {
+        let mut line = String::with_capacity(USUAL_LENGTH);
+        self.write(&mut line, false);
         line
     }
 
@@ -334,7 +349,18 @@ impl<A> Statement<A> {
         self.is_typed_line.then_some([nodes, text])
     }
 
-    fn write(&self, line: &mut String) {
+    fn write(&self, line: &mut String, shows_may: bool) {
+        if self.is_optional && shows_may {
+            line.extend([MAY, " "]);
+        }
+        self.write_command(line);
+        if let Some(nested) = &self.nested {
+            line.push(' ');
+            nested.write(line, shows_may);
+        }
+    }
+
+    fn write_command(&self, line: &mut String) {
         if let Some([nodes, text]) = self.typed_line() {
             return line.extend([nodes, ": ", text]);
         }
@@ -368,10 +394,6 @@ impl<A> Statement<A> {
                 Syntax::Datum => line.push_str(quoted.next().as_ref().unwrap_or(argument)),
                 syntax => line.extend([argument, syntax.mark()]),
             }
-        }
-        if let Some(nested) = &self.nested {
-            line.push(' ');
-            nested.write(line);
         }
     }
 }

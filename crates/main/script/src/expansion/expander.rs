@@ -20,6 +20,7 @@ use crate::expansion::bindings::{Bindings, Reference};
 use crate::expansion::origins::{ExpansionFrame, Origins};
 use crate::expansion::parameters::references;
 use crate::expansion::template::{ItemKind, Template, TemplateItem, has_directives};
+use crate::may::MAY;
 use crate::nearest::nearest;
 use crate::notation::{Notation, RUN};
 use crate::parser::{LineParser, comment_text};
@@ -113,8 +114,11 @@ impl<A> Expander<A> {
         let mut first = Self::attempt(table, source, hints.clone());
         // The form of a YAML step depends on names, but a file is converted to lines before others define theirs.
         let has_yaml = first.files.values().chain([&first.main]).any(|file| file.is_yaml());
-        if has_yaml && first.parser.diagnostics.count() > 0 && !first.parser.known.servers.is_empty() {
-            let server_names = first.parser.known.servers.keys().cloned().collect();
+        let servers = &first.parser.known.servers;
+        // A line for servers named `may` can pass for an optional command, without an error.
+        let may_be_misread = first.parser.diagnostics.count() > 0 || servers.contains_key(MAY);
+        if has_yaml && may_be_misread && !servers.is_empty() {
+            let server_names = servers.keys().cloned().collect();
             first = Self::attempt(table, source, ReadingHints { server_names, ..hints });
         }
         match first.result() {

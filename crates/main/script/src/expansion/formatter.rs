@@ -8,6 +8,7 @@ use crate::diagnostic::{Diagnostic, DiagnosticReport};
 use crate::directives::{INCLUDE, PARAM, REPEAT, REPEAT_KEYS};
 use crate::expansion::expander::Expander;
 use crate::expansion::template::ItemKind;
+use crate::may::{MAY, without_may};
 use crate::notation::{Notation, SECTIONS};
 use crate::parameter::{ArgumentPosition, Syntax};
 use crate::parser::remark;
@@ -211,6 +212,13 @@ fn write(text: &mut String, depth: usize, lines: impl IntoIterator<Item = String
 
 /// Converts a line to a step without parsing its arguments.
 fn line_as_step<A>(table: &Table<A>, line: &str) -> String {
+    if command_name(line, 0).is_some_and(|head| head.text == MAY) {
+        return yaml::optional_step(&command_as_step(table, without_may(line)));
+    }
+    command_as_step(table, line)
+}
+
+fn command_as_step<A>(table: &Table<A>, line: &str) -> String {
     let Some(head) = command_name(line, 0).filter(|head| head.range.end < line.len()) else { return flow_scalar(line) };
     let name = flow_scalar(name_in_yaml(head.text.trim_end_matches(':')));
     let parameters = table.find(head.text).map_or(&[][..], |command| &command.parameters);

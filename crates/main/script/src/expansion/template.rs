@@ -7,8 +7,9 @@ use crate::assignment::check_value;
 use crate::command::Phase;
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::directives::{INCLUDE, NAMES, PARAM, REPEAT, is_name, leading_name, meant_directive};
+use crate::may::{MAY, without_may};
 use crate::notation::Notation;
-use crate::parser::{as_comment, comment_text, is_readable, remark};
+use crate::parser::{as_comment, comment_text, is_readable, misplaced_may, remark};
 use crate::reference::SourceSpan;
 use crate::remarks::LineRemarks;
 use crate::source::Source;
@@ -61,6 +62,17 @@ impl TemplateItem {
         let indentation = text.len() - text.trim_start_matches(SPACES).len();
         self.line.place(indentation..text.len())
     }
+
+    /// Reports a misplaced `may` before blocks are matched. Otherwise the only error of `may repeat 3` would be its
+    /// unmatched `end`, which YAML does not have.
+    fn check_may<A>(&self, table: &Table<A>, errors: &mut Diagnostics) {
+        if let Some(may) = command_name(&self.line.text, 0).filter(|first| first.text == MAY)
+            && let Some(name) = command_name(&self.line.text, may.range.end)
+            && let Some(error) = misplaced_may(table, name.text, self.line.place(name.range))
+        {
+            errors.add(|| error);
+        }
+    }
 }
 
 fn first_word(line: &str) -> &str {
@@ -77,7 +89,7 @@ pub(crate) fn has_directives<A>(table: &Table<A>, source: &Source) -> bool {
     let is_guess = |word: &str| {
         has_values && !word.ends_with(':') && table.find(word).is_none() && meant_directive(word, "", false).is_some()
     };
-    let is_directive = |line: &str| NAMES.contains(&first_word(line)) || is_guess(first_word(line));
+    let is_directive = |line: &str| NAMES.contains(&first_word(without_may(line))) || is_guess(first_word(line));
     match source.notation {
         Notation::Lines => {
             source.lines().take_while(|line| !table.ends_script(line.text)).any(|line| is_directive(line.text))
@@ -105,6 +117,8 @@ impl Template {
             let mut item = TemplateItem { line, kind: ItemKind::Command };
             if NAMES.contains(&item.name()) {
                 item.kind = template.read_directive(&item, errors).unwrap_or(ItemKind::Invalid);
+            } else if !template.is_yaml() {
+                item.check_may(table, errors);
             }
             template.lines.push(item);
         }

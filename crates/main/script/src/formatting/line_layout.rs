@@ -7,6 +7,7 @@ use splitbrain_core::base::input_text::{first_disguised, typed};
 
 use crate::command::Phase;
 use crate::directives::REPEAT;
+use crate::may::name_without_may;
 use crate::parameter::Syntax;
 use crate::quoting::begins_comment;
 use crate::source::Source;
@@ -99,7 +100,7 @@ fn with_single_spaces<A>(table: &Table<A>, line: &str) -> String {
 
 /// Returns the byte from which a command may be text for a console, after a colon and the spaces that follow it.
 fn console_text_start<A>(table: &Table<A>, command: &str) -> Option<usize> {
-    let conditions = match table.find(command_name(command, 0)?.text) {
+    let conditions = match table.find(name_without_may(command)?.text) {
         Some(known) if known.nested.is_none() => return None,
         // The colon in `when CONDITION: COMMAND` names no console.
         Some(known) => known.parameters.iter().filter(|parameter| parameter.syntax == Syntax::Condition).count(),

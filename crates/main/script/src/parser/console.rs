@@ -7,6 +7,7 @@ use crate::arguments::spelled_out;
 use crate::command::{ConsoleForm, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::excerpt::in_backquotes;
+use crate::may::MAY;
 use crate::names::{JoinedNodes, NodeId};
 use crate::nearest::nearest;
 use crate::parser::{LineParser, is_readable};
@@ -178,6 +179,10 @@ impl<A> LineParser<A> {
             let hint = line.hint(&self.table.entries[other.command].info, Some(other.form));
             return Diagnostic::new(message, line.place(node.range.clone())).label(format!("a {actual}")).help(hint);
         }
+        if name == MAY {
+            let error = Diagnostic::new("`may` must come before the node", line.place(typed.name.range.clone()));
+            return error.label("not a console command").help(format!("move `may` in front of `{}:`", node.text));
+        }
         if let Some(command) = self.table.find(name) {
             let place = line.place(node.range.start..node.range.end + 1);
             let error = Diagnostic::new(format!("`{name}` is not available in a node's console"), place);
@@ -223,7 +228,7 @@ impl<A> LineParser<A> {
             let help =
                 format!("use the console of a {of}; to start one, run the shell command `{of} 1` in another terminal");
             error(message, "not known here").help(help)
-        } else if let Some(command) = self.table.find(name) {
+        } else if let Some(command) = self.table.find_with_may(name) {
             let help = if command.phase == Phase::End { "use `exit` to quit" } else { HELP_LISTS };
             let message = format!("`{name}` is a script command and is not available in a console");
             error(message, "not known here").help(help)

@@ -9,12 +9,13 @@ use splitbrain_core::base::{NamedService, NodeKind, NodeName, limits};
 use crate::arguments::ArgumentReader;
 use crate::command::{CommandInfo, Phase};
 use crate::diagnostic::Diagnostics;
+use crate::may::name_without_may;
 use crate::names::NewNames;
 use crate::parser::order::PlacedCommand;
 use crate::parser::{LineParser, without_control_characters};
 use crate::reference::{Numbering, SourceSpan};
 use crate::source_line::SourceLine;
-use crate::words::{TypedCommand, command_name};
+use crate::words::TypedCommand;
 
 impl<A> LineParser<A> {
     /// Records the names that a line defines, even if the line has errors. If it is then unknown how many nodes the
@@ -81,7 +82,7 @@ impl<A> LineParser<A> {
     /// Parses a line that was reported already, without its control characters, only to record the nodes that it joins.
     pub(super) fn read_for_names(&mut self, line: SourceLine<'_>) {
         let text = without_control_characters(line.text);
-        if let Some(name) = command_name(&text, 0) {
+        if let Some(name) = name_without_may(&text) {
             self.read_names_as(name.text, &TypedCommand { line: line.with_text(&text), node: None, name });
         }
     }

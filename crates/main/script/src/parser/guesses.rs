@@ -7,6 +7,7 @@ mod vocabulary;
 
 use crate::command::Phase;
 use crate::diagnostic::Diagnostic;
+use crate::may::MAY;
 use crate::parser::LineParser;
 use crate::quoting::begins_comment;
 use crate::source_line::SourceLine;
@@ -93,6 +94,9 @@ impl<A> LineParser<A> {
         let mut lines = rephrased(words);
         lines.extend(expectations::rephrased(words));
         lines.extend(vocabulary::rephrased(words));
+        if let [MAY, command @ ..] = words {
+            lines.extend(self.corrections(command).into_iter().map(|line| format!("{MAY} {line}")));
+        }
         if let ["joinServer", name] = words
             && self.known.servers.contains_key(*name)
         {

@@ -1,17 +1,17 @@
 //! Warns of checks after the command that ends a script. They never run, so a pass says nothing about them.
 //!
-//! Deliberately missing: errors. Any text may follow that command, so only the first word of each line is read.
+//! Deliberately missing: errors. Any text may follow that command, so only the name of each line's command is read.
 
 use std::collections::BTreeSet;
 
 use crate::command::Phase;
 use crate::diagnostic::Diagnostics;
 use crate::directives::INCLUDE;
+use crate::may::name_without_may;
 use crate::notation::Notation;
 use crate::source::Source;
 use crate::source_line::SourceLine;
 use crate::table::{Script, Table};
-use crate::words::command_name;
 use crate::yaml;
 
 /// Adds the warning to a script that was parsed from `source`.
@@ -29,7 +29,7 @@ pub(super) fn warn_of_skipped_checks<A>(table: &Table<A>, source: &Source, scrip
         }
     };
     for line in lines.skip_while(|line| !table.ends_script(line.text)) {
-        if let Some(name) = command_name(line.text, 0)
+        if let Some(name) = name_without_may(line.text)
             && may_check(table, name.text)
         {
             script.warnings.note_skipped_check(name.text, end.place.line, &line);

@@ -20,7 +20,7 @@ const LONG_NAME_BYTES: usize = 7;
 
 impl<A> LineParser<A> {
     /// Parses the command that begins with the word `name`, which may be the name of a console.
-    pub(super) fn read_from(
+    pub(super) fn read_without_may(
         &mut self,
         line: SourceLine<'_>,
         name: Word<'_>,

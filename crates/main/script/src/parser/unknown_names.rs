@@ -5,6 +5,7 @@ use splitbrain_core::base::NodeKind;
 use crate::diagnostic::Diagnostic;
 use crate::directives::{find_directive, meant_directive};
 use crate::excerpt::in_backquotes;
+use crate::may::MAY;
 use crate::names::{JoinedNode, NodeId};
 use crate::nearest::nearest;
 use crate::parser::console::{meant_console, name_split_in_two, unknown_command};
@@ -41,10 +42,10 @@ impl<A> LineParser<A> {
         let near = if is_console_or_yaml {
             None
         } else {
-            name_split_in_two(typed, self.table.names()).or_else(|| nearest(name, self.table.names()))
+            name_split_in_two(typed, self.table.names()).or_else(|| nearest(name, self.table.names().chain([MAY])))
         };
         let help = if let Some(near) = near
-            && let Some(command) = self.table.find(near)
+            && let Some(command) = self.table.find_with_may(near)
         {
             format!("did you mean `{near}`?\n{}", typed.line.hint(command, None))
         } else {
@@ -140,7 +141,7 @@ impl<A> LineParser<A> {
     /// Returns whether a line can begin with this word.
     fn begins_command(&self, word: &str) -> bool {
         let is_console = |(id, _)| NodeId::of(id).is_some();
-        self.table.find(word).is_some()
+        self.table.find_with_may(word).is_some()
             || console::named(&self.table.console_names, word).is_some()
             || word.split_once(':').is_some_and(is_console)
     }

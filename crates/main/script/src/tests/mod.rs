@@ -5,6 +5,7 @@
 mod bytes;
 mod consoles;
 mod ids;
+mod may;
 mod mistakes;
 mod properties;
 mod scripts;

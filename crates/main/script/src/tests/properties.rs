@@ -164,11 +164,20 @@ pub(super) fn line_with_structure() -> impl Strategy<Value = String> {
         expectation,
         failing,
         death,
-        (condition(), instant()).prop_map(|(condition, command)| format!("{condition}{command}")),
+        (condition(), prop::sample::select(vec!["", "may "]), instant())
+            .prop_map(|(condition, may, command)| format!("{condition}{may}{command}")),
         (condition(), condition(), instant()).prop_map(|(one, two, command)| format!("{one}{two}{command}")),
         (literal(), literal()).prop_map(|(key, value)| format!("c2: put {key} {value}")),
         (literal(), literal()).prop_map(|(key, value)| format!("2: Operation(put, {key} , {value})")),
     ]
+}
+
+/// Generates a valid line with the prefix `may`, and the same line without it.
+pub(super) fn optional_line() -> impl Strategy<Value = (String, String)> {
+    let plain = (valid_line(), writing()).prop_map(|(line, writing)| written(&line, &writing));
+    // Without boxes, the generated values overflow the stack in builds without optimization.
+    (prop_oneof![plain.boxed(), line_with_structure().boxed()], "[ \t]{1,3}")
+        .prop_map(|(line, blank)| (format!("may{blank}{line}"), line))
 }
 
 /// Generates a key or value at a console: any text, or a literal that contains texts.
@@ -320,6 +329,8 @@ fn almost_a_script() -> impl Strategy<Value = Vec<u8>> {
         b"leader",
         b"within",
         b"!",
+        b"may",
+        b"may ",
         b"of=",
         b"parts=chain,",
         b"protocol=raft,",
@@ -414,6 +425,18 @@ proptest! {
             statement.and_nested().map(shape).collect::<Vec<_>>()
         };
         prop_assert_eq!(shapes(&again), shapes(&first));
+    }
+
+    #[test]
+    fn may_only_sets_a_flag((with_may, line) in optional_line()) {
+        let optional = only(&with_may);
+        let plain = only(&line);
+        prop_assert!(optional.is_optional && !plain.is_optional);
+        prop_assert_eq!(meaning(&optional), meaning(&plain));
+        prop_assert_eq!(optional.canonical(), format!("may {}", plain.canonical()));
+        prop_assert_eq!(optional.canonical_without_may(), plain.canonical_without_may());
+        prop_assert_eq!(only(&optional.canonical()).canonical(), optional.canonical());
+        prop_assert_eq!(&with_may[optional.place.range()], &line[plain.place.range()]);
     }
 
     #[test]

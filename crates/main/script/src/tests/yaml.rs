@@ -6,7 +6,9 @@ use std::rc::Rc;
 use proptest::prelude::*;
 use test_series::case_count;
 
-use super::properties::{check, cluster_line, line_in_a_cluster, line_with_structure, valid_line, writing, written};
+use super::properties::{
+    check, cluster_line, line_in_a_cluster, line_with_structure, optional_line, valid_line, writing, written,
+};
 use crate::tests::{NODES, TABLE};
 use crate::{DiagnosticReport, Notation, Script, Source, SourceSpan, Statement, parse, print};
 
@@ -157,7 +159,8 @@ fn comments_and_blank_lines_are_written_again() {
 fn script_in_lines() -> impl Strategy<Value = String> {
     let line = prop_oneof![
         (valid_line(), writing()).prop_map(|(line, writing)| written(&line, &writing)),
-        line_with_structure(),
+        line_with_structure().boxed(),
+        optional_line().prop_map(|(with_may, _)| with_may),
         Just("# a remark".to_owned()),
         Just(String::new()),
     ];
@@ -185,6 +188,8 @@ fn almost_a_document() -> impl Strategy<Value = Vec<u8>> {
         b"async",
         b"at",
         b"when",
+        b"may",
+        b"may: ",
         b"name",
         b"do",
         b": ",

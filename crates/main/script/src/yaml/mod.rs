@@ -37,7 +37,7 @@ use crate::source_line::MappedLine;
 use crate::table::Table;
 
 pub(super) use document::{WrittenScalar, written_scalars};
-pub(super) use print::{list, print, step};
+pub(super) use print::{list, optional_step, print, step};
 pub use schema::schema;
 
 /// Converts a script in YAML to lines, one for each step. Also returns its comments and blank lines, by line.

@@ -3,6 +3,7 @@
 use splitbrain_core::base::NodeName;
 
 use crate::command::Phase;
+use crate::may::MAY;
 use crate::names::names_nodes;
 use crate::notation::SECTIONS;
 use crate::parameter::{Parameter, Syntax};
@@ -17,8 +18,9 @@ pub(crate) fn print<A>(script: &Script<A>) -> String {
     // `cluster` has a key of its own. All other commands are steps: `network` is only for people who write YAML.
     let mut rest = script.statements.iter().enumerate().peekable();
     printer.remarks(script, 0);
-    if let Some((_, cluster_setup)) = rest.next_if(|(_, first)| first.typed_name == cluster && first.console.is_none())
-    {
+    let is_section =
+        |first: &Statement<A>| first.typed_name == cluster && first.console.is_none() && !first.is_optional;
+    if let Some((_, cluster_setup)) = rest.next_if(|(_, first)| is_section(first)) {
         let trailing = script.remarks.after(0);
         printer.line(&format!("{cluster}: {}{trailing}", pairs(cluster_setup)));
     }
@@ -81,6 +83,17 @@ impl Printer {
 
 /// Returns a step without the `- ` of a list.
 pub(crate) fn step<A>(statement: &Statement<A>) -> String {
+    let step = step_without_may(statement);
+    if statement.is_optional { optional_step(&step) } else { step }
+}
+
+/// Puts `may` before a step. The value is always a mapping, because a string would be a console line in a script that
+/// has servers named `may`.
+pub(crate) fn optional_step(step: &str) -> String {
+    if step.contains(": ") { format!("{MAY}: {{{step}}}") } else { format!("{MAY}: {{{NESTED_KEY}: {step}}}") }
+}
+
+fn step_without_may<A>(statement: &Statement<A>) -> String {
     if let Some([nodes, text]) = statement.typed_line() {
         // A name for servers may also be that of a command.
         if !names_nodes(nodes) {
@@ -90,7 +103,7 @@ pub(crate) fn step<A>(statement: &Statement<A>) -> String {
         return format!("{}: {}", flow_scalar(nodes), flow_scalar(text));
     }
     if let Some(console) = &statement.console {
-        let line = statement.canonical();
+        let line = statement.canonical_without_may();
         let (node, typed) = line.split_once(": ").unwrap_or((&line, ""));
         debug_assert!(console.to_string() == node || node.parse::<NodeName>().is_ok(), "{line}");
         let [console, line] = AT_KEYS;

@@ -8,11 +8,12 @@ use serde_json::{Map, Value, json};
 
 use crate::command::{CommandInfo, Phase};
 use crate::directives::{DIRECTIVES, INCLUDE, PARAM, REPEAT, REPEAT_KEYS};
+use crate::may::{MAY, MAY_INFO};
 use crate::notation::{CONSOLE, HEADER, SECTIONS};
 use crate::parameter::{Parameter, Syntax};
 use crate::reference::Role;
 use crate::table::Table;
-use crate::usage::{key_in_yaml, name_in_yaml};
+use crate::usage::{NESTED_KEY, key_in_yaml, name_in_yaml};
 use crate::yaml::steps::{AT, AT_KEYS, link_keys};
 
 /// Scripts read every scalar as a string, but validators see the types of YAML.
@@ -33,14 +34,20 @@ pub fn schema<A>(table: &Table<A>) -> Value {
     let naming_steps = || reference("naming-steps");
     let option = containing("service=");
     let service = json!({"anyOf": [has("service", json!({})), option, {"type": "array", "contains": option}]});
+    let nested = json!({"anyOf": [reference("naming-step"), naming_steps(), containing("^let |service=")]});
     let naming = [
         has("let", json!({})),
         has(INCLUDE, json!({})),
         has(cluster, service),
         has(Phase::BLOCK, naming_steps()),
         has(REPEAT, has(body, naming_steps())),
+        has(MAY, has(NESTED_KEY, nested.clone())),
+        has(MAY, nested),
     ];
-    let mut definitions = json!({"naming-steps": {"type": "array", "contains": {"anyOf": naming}}});
+    let mut definitions = json!({
+        "naming-step": {"anyOf": naming},
+        "naming-steps": {"type": "array", "contains": reference("naming-step")},
+    });
     define_steps(table, "", &mut definitions);
     define_steps(table, WITH_NAMES, &mut definitions);
     let command = |name: &str| reference(&format!("command/properties/{name}"));
@@ -66,7 +73,8 @@ pub fn schema<A>(table: &Table<A>) -> Value {
 fn define_steps<A>(table: &Table<A>, suffix: &str, definitions: &mut Value) {
     let mut commands = Map::new();
     let mut bare = Vec::new();
-    for command in table.commands().chain(&*DIRECTIVES).filter(|command| command.phase != Phase::BlockEnd) {
+    let all = table.commands().chain(&*DIRECTIVES).chain([&*MAY_INFO]);
+    for command in all.filter(|command| command.phase != Phase::BlockEnd) {
         for name in command.names().map(name_in_yaml) {
             if command.phase != Phase::Block && command.parameters.iter().all(|parameter| parameter.is_optional) {
                 bare.push(name);
@@ -93,8 +101,9 @@ fn define_steps<A>(table: &Table<A>, suffix: &str, definitions: &mut Value) {
     });
     if suffix == WITH_NAMES {
         let names: Vec<_> = commands.keys().collect();
-        let typos: Vec<_> =
-            names.iter().filter(|name| name.len() >= MIN_MISTYPED_BYTES).map(|name| typos(name)).collect();
+        // `may1` and `map` are valid names for servers.
+        let mistyped = names.iter().filter(|name| name.len() >= MIN_MISTYPED_BYTES && name.as_str() != MAY);
+        let typos: Vec<_> = mistyped.map(|name| typos(name)).collect();
         let typo = containing(&format!("^({})$", typos.join("|")));
         definitions[&command]["propertyNames"] = json!({"anyOf": [{"enum": names}, {"not": typo}]});
     }
@@ -138,6 +147,10 @@ fn arguments(command: &CommandInfo, suffix: &str) -> Value {
             let own = command.parameters.iter().map(|parameter| (key_in_yaml(parameter), argument(parameter, suffix)));
             let unnamed = match command.parameters.as_slice() {
                 [] => json!({"type": "array", "maxItems": 0}),
+                // Servers may be named `may`, and then get any line.
+                [only] if command.name == MAY && suffix == WITH_NAMES => {
+                    json!({"anyOf": [argument(only, suffix), {"type": WORDS}]})
+                }
                 [only] if only.syntax == Syntax::Command => {
                     json!({"anyOf": [argument(only, suffix), {"type": "array"}]})
                 }

@@ -3,7 +3,7 @@
 //! A step is the name of a command, or a mapping from that name to its arguments: a text with the words of a line, a
 //! list of words, or a mapping from the names of the parameters to the arguments. Two steps are no commands of the
 //! table: `par` has a list of steps, and `at` has a line at the console of a node. `NODE: LINE`
-//! is short for the latter.
+//! is short for the latter. `may` has the forms of `must`, but `may: LINE` is for the servers named `may`, if any.
 //!
 //! Deliberately missing: the meaning of the words, which is determined when the line is parsed.
 
@@ -12,6 +12,7 @@ mod data;
 mod directives;
 mod guesses;
 mod links;
+mod network;
 mod scalars;
 mod server_names;
 
@@ -24,10 +25,11 @@ use crate::command::{CommandInfo, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::directives::{NAMES, PARAM, directive_in_yaml, meant_directive};
 use crate::excerpt::in_backquotes;
+use crate::may::MAY;
 use crate::names::name_given_by;
 use crate::nearest::nearest;
 use crate::notation::{CONSOLE, HEADER, SECTIONS, SKELETON};
-use crate::parameter::{Parameter, Syntax};
+use crate::parameter::Syntax;
 use crate::reference::SourceSpan;
 use crate::source_line::MappedLine;
 use crate::table::Table;
@@ -135,27 +137,6 @@ impl<A> StepWriter<'_, A> {
         self.refuse(key.place, what, "expected cluster, network or steps", help);
     }
 
-    /// Reports commands in the section `network` that are not about the network.
-    fn check_network(&mut self, list: &Node) {
-        let Content::List(nodes) = &list.content else { return };
-        for node in nodes {
-            let name = match &node.content {
-                Content::Text(name) => name,
-                Content::Map { entries, .. } if !entries.is_empty() => &entries[0].key,
-                _ => continue,
-            };
-            if NAMES.contains(&name.text.as_str())
-                || self.table.find(&name.text).is_some_and(|command| !is_about_the_network(command))
-            {
-                let names = self.table.commands().filter(|command| is_about_the_network(command));
-                let names: Vec<_> = names.map(|command| command.name).collect();
-                let what = format!("`{}` is not a network command", name.text);
-                let help = format!("move the command to `steps`; `network` allows only {}", names.join(", "));
-                self.refuse(name.place, what, "not allowed here", help);
-            }
-        }
-    }
-
     /// Converts a list of steps. `of` is the key of the list.
     fn list(&mut self, of: &Text, node: &Node) {
         match &node.content {
@@ -244,13 +225,17 @@ impl<A> StepWriter<'_, A> {
             return self.console_line(name, typed);
         }
         let known = if name.text == FAILS { MUST_FAIL } else { &name.text };
-        let found = self.table.find(known);
+        let found = self.table.find_with_may(known);
         if name.text == FAILS {
             self.line.push(known, name.place);
         } else if !self.name(name, value, found.is_some()) {
             return;
         }
         if let Some(command) = found.filter(|command| matches!(command.phase, Phase::Block | Phase::BlockEnd)) {
+            // For `may: {par: ...}`, reading the line gives the better error.
+            if self.line.text == format!("{MAY} {}", command.name) {
+                return;
+            }
             let what = format!("`- {}` is not a valid step; list parallel steps under `- par:`", command.name);
             let help = format!("to start steps at the same time, list them under `par:`\nexample: - {PAR_EXAMPLE}");
             return self.refuse(name.place, what, "expected `par:` followed by a list of steps", help);
@@ -269,6 +254,8 @@ impl<A> StepWriter<'_, A> {
             }
             // The arguments of an unknown command cannot be checked; reading the line reports the name.
             (_, None) => {}
+            // The string is a whole line, whose quotes may contain several spaces.
+            (Content::Text(text), _) if name.text == MAY => self.verbatim(text),
             (Content::Text(text), Some(command)) => self.in_one_string(command, text, value),
             (Content::List(nodes), Some(command)) => self.in_order(command, nodes),
             (Content::Map { entries, is_whole }, Some(command)) => {
@@ -296,7 +283,7 @@ impl<A> StepWriter<'_, A> {
         }
         let (first, rest) = name.text.split_at(end.unwrap_or(name.text.len()));
         let rest = rest.trim_start_matches([' ', '(', ':']).trim_end_matches(')').replace(',', "");
-        let help = match (must_fail, self.table.find(first)) {
+        let help = match (must_fail, self.table.find_with_may(first)) {
             (Some(nested), _) => format!("write `- {FAILS}: {}`", nested.trim_start()),
             // If the name also has a value, the correct step cannot be derived from it.
             (None, Some(command)) if value.is_some() => self.hint(command),
@@ -398,13 +385,4 @@ impl<A> StepWriter<'_, A> {
 
 fn sections_help() -> String {
     format!("the top-level keys are `cluster`, `network` and `steps`, as in:\n{SKELETON}")
-}
-
-/// Returns whether a command changes links and nothing else.
-fn is_about_the_network(command: &CommandInfo) -> bool {
-    let names_links =
-        |parameter: &Parameter| matches!(parameter.syntax, Syntax::LinkEnd | Syntax::Links | Syntax::Groups);
-    command.phase == Phase::Step
-        && (command.parameters.iter().any(names_links)
-            || command.scripts.iter().any(|script| script.starts_with("network/")))
 }

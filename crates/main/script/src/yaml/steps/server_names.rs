@@ -5,6 +5,7 @@
 use splitbrain_core::base::limits;
 
 use crate::command::CommandInfo;
+use crate::may::without_may;
 use crate::names::{name_given_by, names_nodes};
 use crate::usage::FAILS;
 use crate::yaml::document::{Content, Node};
@@ -16,7 +17,7 @@ impl<A> StepWriter<'_, A> {
         if let Some(name) = name_given_by(&self.line.text) {
             self.server_names.insert(name.to_owned());
         }
-        if let Some(options) = self.line.text.strip_prefix("cluster ") {
+        if let Some(options) = without_may(&self.line.text).strip_prefix("cluster ") {
             let value = |key: &str| options.split(' ').find_map(|option| option.strip_prefix(key));
             let Some(name) = value("service=") else { return };
             // The count may still be a parameter.
