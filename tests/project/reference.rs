@@ -6,7 +6,7 @@ use std::process::Command;
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::NodeKind;
 use splitbrain_script as script;
-use splitbrain_script::{CommandInfo, DIRECTIVES, Phase, Source, Topic, hint_in_yaml};
+use splitbrain_script::{CommandInfo, DIRECTIVES, MAY_INFO, Phase, Source, Topic, hint_in_yaml};
 
 use crate::support::generated::assert_current;
 use crate::support::sampling::staggered;
@@ -97,7 +97,8 @@ fn console_section(kind: NodeKind) -> String {
 fn commands_page() -> String {
     let (mut index, mut sections) = (String::from("| topic | commands |\n|---|---|\n"), String::new());
     for topic in Topic::ALL {
-        let commands = || TABLE.commands().chain(&*DIRECTIVES).filter(move |command| command.topic == topic);
+        let commands =
+            || TABLE.commands().chain(&*DIRECTIVES).chain([&*MAY_INFO]).filter(move |command| command.topic == topic);
         let links: Vec<_> = commands().map(|command| link(command.name)).collect();
         index.push_str(&format!("| {} | {} |\n", topic.name(), links.join(", ")));
         sections.push_str(&format!("## Topic: {}\n\n", topic.name()));

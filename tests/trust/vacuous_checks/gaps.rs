@@ -196,7 +196,7 @@ fn a_sound_script_passes_each_subcommand_with_denied_warnings() {
 
 #[test]
 fn the_table_has_every_kind_and_every_subcommand() {
-    let source = include_str!("../../../crates/shared/core/src/gap.rs");
+    let source = include_str!("../../../crates/shared/core/src/finding/mod.rs");
     let body = source.split_once("pub enum GapKind {").unwrap().1.split_once("\n}").unwrap().0;
     let kinds: Vec<_> = body
         .lines()

@@ -88,7 +88,7 @@ fn run_fault(experiment: &mut Experiment, statement: &Statement) -> Result<(), R
     statement.action.run(experiment, statement)?;
     let Some(earlier) = earlier else { return Ok(()) };
     let has_failed = experiment.judge.failures().len() > earlier_findings;
-    let command = (statement.place.line, statement.canonical());
+    let command = (statement.place.line, statement.canonical_without_may());
     let now = EventHeader { event: experiment.cluster.next_event_number(), at: experiment.cluster.now() };
     experiment.explanations.edit_journal(|journal| {
         if journal.faults.counts() == earlier && !has_failed {
@@ -512,7 +512,7 @@ pub fn run_triggered_commands(experiment: &mut Experiment) -> Result<bool, RunEr
 fn run_triggered(experiment: &mut Experiment, pending: PendingWhen) -> Result<(), RunError> {
     let PendingWhen { condition, statement: when, names } = pending;
     let command = when.nested();
-    let text = format!("{condition}: {}", command.canonical());
+    let text = format!("{condition}: {}", command.canonical_without_may());
     let named_command = command.canonical_in(&experiment.settings.services);
     let display = experiment.render(format_args!("{condition}: {named_command}"));
     experiment.cluster.record(ScriptEvent::ConditionMet { text: &text, display: &display })?;
@@ -522,7 +522,7 @@ fn run_triggered(experiment: &mut Experiment, pending: PendingWhen) -> Result<()
     // The command sees the names of its condition as they were at the `when` line.
     let latest_names = Rc::clone(&experiment.server_names);
     Rc::make_mut(&mut experiment.server_names).extend(names);
-    let result = experiment.on_behalf_of(Some((when.place.line, when.canonical())), |experiment| {
+    let result = experiment.on_behalf_of(Some((when.place.line, when.canonical_without_may())), |experiment| {
         experiment.reports.is_optional = when.is_optional;
         execute(experiment, command)
     });

@@ -3,7 +3,9 @@
 use splitbrain_core::base::wrap::{wrapped, wrapped_line};
 use splitbrain_core::wire::{Request, Response};
 use splitbrain_protocols::PROTOCOLS;
-use splitbrain_script::{CommandInfo, DIRECTIVES, Phase, SKELETON, Topic, find_directive, hint_in_yaml, nearest};
+use splitbrain_script::{
+    CommandInfo, DIRECTIVES, MAY_INFO, Phase, SKELETON, Topic, find_directive, hint_in_yaml, nearest,
+};
 
 use crate::commands::TABLE;
 use crate::commands::expectations::CONDITIONS;
@@ -77,7 +79,7 @@ fn first_test() -> String {
 #[must_use]
 pub fn reference_sections(width: usize) -> Vec<(&'static str, String)> {
     let mut sections = vec![("SYNTAX", syntax_notes("For YAML, see `master help yaml`.", width))];
-    for command in TABLE.commands().chain(&*DIRECTIVES) {
+    for command in TABLE.commands().chain(&*DIRECTIVES).chain([&*MAY_INFO]) {
         sections.push((command.name, describe(command, width)));
     }
     sections
@@ -135,7 +137,7 @@ pub fn reference_of_topic(name: &str) -> Option<String> {
 }
 
 fn commands_of(topic: Topic) -> impl Iterator<Item = &'static CommandInfo> {
-    TABLE.commands().chain(&*DIRECTIVES).filter(move |command| command.topic == topic)
+    TABLE.commands().chain(&*DIRECTIVES).chain([&*MAY_INFO]).filter(move |command| command.topic == topic)
 }
 
 /// Returns rows of two columns, no wider than a terminal, without a line break at the end.
@@ -176,6 +178,7 @@ Each step is one command:
 - drop: {between: [s1, s3], type: write}      both directions (write s1 s3)
 - async: {name: a, do: {put: [c1, x, 1]}}     nested command (also in `when`)
 - fails: {put: [c1, x, 1]}                    must fail (! put c1 x 1)
+- may: {crash: leader}                        may have no effect
 - par: [{put: [c1, x, 1]}, {get: [c2, y]}]    steps that start together
 - at: {console: s1, line: print bc}           at a console (s1: print bc)
 - repeat: {times: 3, as: i, steps: [...]}     $i counts from 1
@@ -204,6 +207,9 @@ fn message_types() -> Vec<(String, Vec<&'static str>)> {
 #[must_use]
 pub fn reference_of(name: &str) -> Option<String> {
     let describe = |command| describe(command, HELP_WIDTH);
+    if name == MAY_INFO.name {
+        return Some(describe(&MAY_INFO));
+    }
     if let Some(command) = TABLE.find(name).or_else(|| find_directive(name)) {
         return Some(describe(command));
     }
@@ -222,7 +228,7 @@ pub fn reference_of(name: &str) -> Option<String> {
 /// Returns the name or alias that is most similar to an unknown one, if any is similar.
 #[must_use]
 pub fn nearest_command(name: &str) -> Option<&'static str> {
-    nearest(name, TABLE.names())
+    nearest(name, TABLE.names().chain([MAY_INFO.name]))
 }
 
 /// Returns the full help of a command.

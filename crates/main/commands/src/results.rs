@@ -37,7 +37,8 @@ impl ResultsOutput {
     /// Creates an observer that writes the results of a script to `sink`.
     #[must_use]
     pub fn new(sink: Sink, statements: &[Statement]) -> Self {
-        let checks = statements.iter().filter(|statement| is_check(statement)).map(Statement::canonical).collect();
+        let checks =
+            statements.iter().filter(|statement| is_check(statement)).map(Statement::canonical_without_may).collect();
         Self { sink, checks, unwritten: None, is_in_check: false }
     }
 }

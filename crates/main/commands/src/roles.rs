@@ -143,7 +143,7 @@ fn resolve_for(
         return Ok(resolved);
     }
     warn_of_repeated_role(experiment, &statement.selectors)?;
-    let order = random_order(experiment, statement.canonical());
+    let order = random_order(experiment, statement.canonical_without_may());
     let mut chooser = Chooser {
         sets_state: statement.action.facts().sets_state,
         order,

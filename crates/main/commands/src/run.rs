@@ -275,7 +275,7 @@ impl Runner {
             result?;
         }
         let experiment = &mut self.experiment;
-        experiment.set_current(Some((statement.place.line, statement.canonical())));
+        experiment.set_current(Some((statement.place.line, statement.canonical_without_may())));
         settle(experiment)?;
         let now = experiment.cluster.now();
         experiment.warn(&RunWarning::Cancelled(now))?;
@@ -301,7 +301,7 @@ impl Runner {
         }
         if phase == Phase::BlockEnd {
             // The transcript shows `end` after the lines of its block, so `run_block` records it.
-            self.experiment.set_current(Some((statement.place.line, statement.canonical())));
+            self.experiment.set_current(Some((statement.place.line, statement.canonical_without_may())));
         } else if let Some(lines) = &mut self.experiment.block {
             lines.push(statement.clone());
             return Ok(());
@@ -315,7 +315,7 @@ impl Runner {
     /// immediate effects.
     fn execute_and_settle(&mut self, statement: &Statement, next: Option<&Statement>) -> Result<(), RunError> {
         let _wait = self.cluster().interruption().begin_wait(|| {
-            let text = statement.canonical();
+            let text = statement.canonical_without_may();
             format!("`{}` ({}:{})", Quoted::new(text.as_bytes()), self.script_name, statement.place.line)
         });
         self.warn_of_absent_majority(statement)?;

@@ -255,7 +255,7 @@ impl Experiment {
 
     /// Records in the trace that a command begins.
     pub fn begin_command(&mut self, statement: &Statement) -> Result<(), RunError> {
-        let text = statement.canonical();
+        let text = statement.canonical_without_may();
         log::info!(target: SCRIPT, "t={} line {}: {text}", self.cluster.now(), statement.place.line);
         self.cluster.record(ScriptEvent::Command { line: statement.place.line, text: &text })?;
         self.set_current(Some((statement.place.line, text)));
@@ -474,7 +474,7 @@ impl Experiment {
     /// Registers a command as the cause of network faults, and returns the id that these faults carry.
     pub fn fault_id(&mut self, statement: &Statement) -> FaultId {
         let line = statement.place.line;
-        let text = statement.canonical();
+        let text = statement.canonical_without_may();
         self.explanations.edit_journal(|journal| journal.faults.note_link_command((line, text.clone())));
         let is_optional = self.is_optional();
         self.cluster.register_fault(line, statement.typed_name, &text, is_optional)

@@ -21,7 +21,9 @@ pub static MAY_INFO: LazyLock<CommandInfo> = LazyLock::new(|| CommandInfo {
     topic: Topic::Checks,
     parameters: vec![Parameter { syntax: Syntax::Command, ..parameter::<Name>("command") }],
     summary: "Run a command that is allowed to have no effect.",
-    details: "If the command has no effect or nothing to examine, the run gets a note instead of being undecided. \
+    details: "A run is undecided (exit code 5) if a check or a golden file depends on something that did not happen: a \
+        fault without a target, a trigger that never came, a timeout before any fault, or a check with nothing to \
+        examine. After `may`, that is only a note. The prefix excuses no failure, and changes nothing else in the run. \
         `may` also works before a nested command, as in `when s1 dies: may crash leader`. It cannot be combined with \
         `must`, or applied to `par`, `end`, `exit`, `param`, `repeat` or `include`.",
     example: "may crash leader",

@@ -28,10 +28,10 @@ fn command_for_completion() -> Command {
 
 fn help<'a>(subcommands: impl Iterator<Item = &'a Command>) -> Command {
     let topics = subcommands.map(|one| described(one.get_name().to_owned(), one.get_about().map(ToString::to_string)));
-    let commands = TABLE
-        .commands()
-        .chain(&*splitbrain_script::DIRECTIVES)
-        .flat_map(|command| command.names().map(|name| described(name.to_owned(), Some(command.summary.to_owned()))));
+    let commands =
+        TABLE.commands().chain(&*splitbrain_script::DIRECTIVES).chain([&*splitbrain_script::MAY_INFO]).flat_map(
+            |command| command.names().map(|name| described(name.to_owned(), Some(command.summary.to_owned()))),
+        );
     let commands = described("commands".to_owned(), Some("List the script commands".to_owned())).subcommands(commands);
     let manual = described("manual".to_owned(), Some("List the pages of the manual".to_owned()));
     let manual = manual.subcommands(manual::names().map(|name| described(name.to_owned(), None)));

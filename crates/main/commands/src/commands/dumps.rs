@@ -36,7 +36,7 @@ pub fn dump_all(
             dumps.push((server, Inspected::NotShown));
         }
     }
-    let source = (statement.place.line, statement.canonical());
+    let source = (statement.place.line, statement.canonical_without_may());
     let started =
         StartedCommands { source, command: words.join(" "), tickets, is_load: experiment.fault_periods.is_open };
     let mut are_empty = true;

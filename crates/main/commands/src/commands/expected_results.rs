@@ -83,7 +83,7 @@ pub fn requirement_of(statement: &Statement) -> Option<Requirement> {
     let command = statement.nested();
     // After `async`, the result is that of its operation.
     let operation = if command.command.nested == Some(Nested::Operation) { command.nested() } else { command };
-    Some(Requirement { must_succeed, command: operation.canonical(), phase: operation.command.phase })
+    Some(Requirement { must_succeed, command: operation.canonical_without_may(), phase: operation.command.phase })
 }
 
 /// Executes the command of a `must` or `!`.

@@ -86,7 +86,7 @@ pub fn check_fault_periods(statements: &[Statement]) -> Vec<Diagnostic> {
         let error = |text: &str| Diagnostic::new(text, statement.place);
         // Such a line would turn on the rounds of a sweep, and be the same in each.
         if open.is_some() && !statement.and_nested().any(|it| COMMANDS_AT_NODES.contains(&it.command.name)) {
-            errors.extend(refuse_round_placeholder(&statement.canonical(), statement.place));
+            errors.extend(refuse_round_placeholder(&statement.canonical_without_may(), statement.place));
         }
         match (statement.action.facts().fault_mark, open) {
             (None, Some(_)) if statement.action.facts().takes_orders => {

@@ -152,7 +152,7 @@ pub fn operation_command(experiment: &Experiment, statement: &Statement) -> Oper
         client,
         operation,
         line: statement.place.line,
-        text: statement.canonical(),
+        text: statement.canonical_without_may(),
         is_at_console: statement.console.is_some(),
         is_optional: experiment.is_optional() || statement.is_optional,
         is_expected_to_time_out: false,

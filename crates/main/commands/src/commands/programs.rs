@@ -93,7 +93,7 @@ pub fn start_at_each(
             tickets.push((node, ticket));
         }
     }
-    let source = (statement.place.line, statement.canonical());
+    let source = (statement.place.line, statement.canonical_without_may());
     let is_load = experiment.fault_periods.is_open;
     Ok(StartedCommands { source, command: spec.words.join(" "), tickets, is_load })
 }

@@ -400,7 +400,7 @@ impl Command for Require {
                 return experiment.conclude("require", CheckOutcome::held_for(1, "metric"));
             }
             Some(figure) => {
-                let required = statement.canonical();
+                let required = statement.canonical_without_may();
                 let expected = required.strip_prefix("require ").unwrap_or(&required).to_owned();
                 CommandFailure::UnmetRequirement(expected, figure.to_string())
             }

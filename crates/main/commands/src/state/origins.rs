@@ -14,7 +14,7 @@ impl Experiment {
     pub fn note_origin(&mut self, statement: &Statement) {
         let Some(origin) = &statement.origin else { return };
         for one in statement.and_nested() {
-            let (latest, runs) = self.origins.entry((one.place.line, one.canonical())).or_default();
+            let (latest, runs) = self.origins.entry((one.place.line, one.canonical_without_may())).or_default();
             latest.clone_from(origin);
             *runs += 1;
         }

@@ -70,9 +70,8 @@ impl Verify {
             WantedChecks::All if !results.has_evidence_about_servers => {
                 conclude(experiment, ALL, PropertyOutcome::no_evidence("nothing happened that could be checked"))
             }
-            WantedChecks::One(_) | WantedChecks::All => {
-                experiment.conclude("!", CommandFailure::DidNotFail(statement.canonical(), results.held).into())
-            }
+            WantedChecks::One(_) | WantedChecks::All => experiment
+                .conclude("!", CommandFailure::DidNotFail(statement.canonical_without_may(), results.held).into()),
         }
     }
 }
