@@ -44,5 +44,21 @@ BY_STORE = {
     "eventual": {**OF_BOTH, **OF_EVENTUAL},
 }
 
+# Bugs in what the checks rely on. A useless dump comes with a bug that a good one would show.
+OF_EVIDENCE = {
+    "empty-dump": "shows an empty store and chain, and never lets a server catch up",
+    "error-as-dump": "shows an error message as its store, and never lets a server catch up",
+    "refuses-reads": "serves no read after a restart, although its dump is right",
+    "forgets-index": "finds no key after a restart, although its dump is right",
+    "drops-other-keys": "acknowledges a write of any key but the script's, such as that of a probe, and never finds it",
+}
+USELESS_DUMPS = {"empty-dump", "error-as-dump"}
+
 # These bugs break a promise that only a server with stamps makes.
 NEED_STAMPS = {"ignores-after", "ignores-client-clock"}
+
+
+def switches_of(bug: str | None) -> list[str]:
+    if bug in USELESS_DUMPS:
+        return [bug, "constant-digest", "no-catch-up"]
+    return [bug] if bug else []

@@ -7,26 +7,8 @@ meets a message is left to chance. No fault damages a disk, and no delay is long
 from __future__ import annotations
 
 import random
-from collections.abc import Iterable
-from dataclasses import dataclass
 
 from setups import Setup
-
-Link = tuple[str, str]
-
-
-@dataclass(frozen=True)
-class Fault:
-    """A line that injects or clears a fault. One that can miss has the `effect` that it would have on `links`."""
-
-    text: str
-    effect: str = ""
-    links: frozenset[Link] = frozenset()
-
-
-def links_between(some: Iterable[str], others: list[str]) -> set[Link]:
-    one_way = {(one, other) for one in some for other in others if one != other}
-    return one_way | {(other, one) for one, other in one_way}
 
 
 class Faults:
@@ -38,10 +20,10 @@ class Faults:
         self.count = 0
         self.dead: set[str] = set()
         self.paused: set[str] = set()
-        self.links: dict[str, set[Link]] = {}
+        self.link_faults: set[str] = set()
 
     def any_in_force(self) -> bool:
-        return bool(self.dead or self.paused or self.links)
+        return bool(self.dead or self.paused or self.link_faults)
 
     def alive(self) -> list[str]:
         return [server for server in self.setup.servers if server not in self.dead]
@@ -49,7 +31,7 @@ class Faults:
     def running(self) -> list[str]:
         return [server for server in self.alive() if server not in self.paused]
 
-    def inject(self) -> Fault:
+    def inject(self) -> str:
         """Many bugs need several faults of one kind, so half of the scripts keep to a theme."""
         self.count += 1
         can_partition = len(self.setup.servers) > 1
@@ -66,36 +48,35 @@ class Faults:
             choices.append(self.pause)
         return self.rng.choice(choices)()
 
-    def clear(self) -> list[Fault]:
+    def clear(self) -> list[str]:
         """Clears every fault."""
         lines = []
-        if self.links:
-            lines.append(Fault("network reset" if "delay" in self.links else "heal"))
+        if self.link_faults:
+            lines.append("network reset" if "delay" in self.link_faults else "heal")
         if self.paused:
-            lines.append(Fault("resume " + ",".join(sorted(self.paused))))
+            lines.append("resume " + ",".join(sorted(self.paused)))
         if self.dead:
-            lines.append(Fault("restart " + ",".join(sorted(self.dead))))
-        self.links = {}
+            lines.append("restart " + ",".join(sorted(self.dead)))
+        self.link_faults = set()
         self.paused = set()
         self.dead = set()
         return lines
 
-    def stop(self) -> Fault:
+    def stop(self) -> str:
         alive = self.alive()
         count = self.rng.choice([1, len(alive), len(alive), self.rng.randint(1, len(alive))])
         victims = sorted(self.rng.sample(alive, count))
         self.dead.update(victims)
         self.paused.difference_update(victims)
         command = self.rng.choice(["crash", "crash", "kill"])
-        return Fault(f"{command} {','.join(victims)}")
+        return f"{command} {','.join(victims)}"
 
-    def pause(self) -> Fault:
+    def pause(self) -> str:
         server = self.rng.choice(self.running())
         self.paused.add(server)
-        inputs = {(sender, server) for sender in self.nodes}
-        return Fault(f"pause {server}", "pause", frozenset(inputs))
+        return f"pause {server}"
 
-    def partition(self) -> Fault:
+    def partition(self) -> str:
         servers = self.setup.servers
         left = sorted(self.rng.sample(servers, self.rng.randint(1, len(servers) // 2)))
         right = [server for server in servers if server not in left]
@@ -107,22 +88,19 @@ class Faults:
         if self.rng.random() < 0.7:
             for client in self.setup.clients:
                 self.rng.choice([left, right]).append(client)
-        links = links_between(servers, self.nodes) if by_role else links_between(left, right)
-        return self.on_links(f"partition {' '.join(left)} | {' '.join(right)}", "cut", links)
+        return self.on_links(f"partition {' '.join(left)} | {' '.join(right)}", "cut")
 
-    def isolate(self) -> Fault:
+    def isolate(self) -> str:
         server = self.rng.choice(self.setup.servers)
-        return self.on_links(f"isolate {server}", "cut", links_between([server], self.nodes))
+        return self.on_links(f"isolate {server}", "cut")
 
-    def cut(self) -> Fault:
-        text, links = self.choose_link()
-        return self.on_links(f"cut {text}", "cut", links)
+    def cut(self) -> str:
+        return self.on_links(f"cut {self.choose_link()}", "cut")
 
-    def disturb(self) -> Fault:
-        text, links = self.choose_link()
+    def disturb(self) -> str:
+        text = self.choose_link()
         if self.rng.random() < 0.7:
             text = "* *"
-            links = links_between(self.setup.servers, self.nodes)
         amounts = {
             "loss": ["10%", "20%", "40%"],
             "duplicate": ["30%", "100%", "50% after 5ms", "100% after 20ms"],
@@ -130,18 +108,15 @@ class Faults:
             "delay": ["5ms", "40ms", "20ms jitter 15ms order any"],
         }
         command = self.rng.choice(list(amounts))
-        return self.on_links(f"{command} {text} {self.rng.choice(amounts[command])}", command, links)
+        return self.on_links(f"{command} {text} {self.rng.choice(amounts[command])}", command)
 
-    def choose_link(self) -> tuple[str, set[Link]]:
+    def choose_link(self) -> str:
         server = self.rng.choice(self.setup.servers)
         other = self.rng.choice([node for node in self.nodes if node != server])
         if self.rng.random() < 0.3:
-            return f"{server} -> {other}", {(server, other)}
-        return f"{server} {other}", links_between([server], [other])
+            return f"{server} -> {other}"
+        return f"{server} {other}"
 
-    def on_links(self, text: str, effect: str, links: set[Link]) -> Fault:
-        # What happens on a link that already has such a fault may be the work of the earlier line.
-        affected = self.links.setdefault(effect, set())
-        new_links = frozenset(links - affected)
-        affected.update(links)
-        return Fault(text, effect, new_links)
+    def on_links(self, text: str, kind: str) -> str:
+        self.link_faults.add(kind)
+        return text

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 NOT_SUPPORTED = 10
 UNAVAILABLE = 11
+MALFORMED_REQUEST = 12
 NO_VALUE = 20
 PRECONDITION_FAILED = 22
 MISSING_DEPENDENCY = 1001
@@ -45,6 +46,7 @@ class Node:
         self.switches = switches
         self.log_path = os.path.join(os.environ["SPLITBRAIN_DATA"], "log")
         self.records_path = os.path.join(records, f"{self.name}.jsonl")
+        self.has_restarted = os.path.exists(self.log_path)
         self.outputs: list[str] = []
         self.reported: Json = {}
 
@@ -92,6 +94,9 @@ class Node:
             self.send("master", {**self.inspect(body["part"], body["skip"]), "in_reply_to": body["msg_id"]})
         elif body["type"] == "members":
             self.servers = body["servers"]
+        elif body["type"] in REQUESTS and not str(body["key"]).isalnum():
+            # Like a store with a file for each key.
+            self.respond(message["src"], body, error(MALFORMED_REQUEST))
         elif body["type"] in REQUESTS:
             self.on_request(message["src"], body)
         else:
@@ -112,8 +117,19 @@ class Node:
         self.outputs.append(encode({"src": self.name, "dest": dest, "body": body}))
 
     def respond(self, client: str, request: Json, response: Json) -> None:
+        if request["type"] == "read" and response["type"] == "read_ok":
+            code = self.read_error()
+            if self.has("drops-other-keys") and len(request["key"]) > 1:
+                code = NO_VALUE
+            response = response if code is None else error(code)
         self.record({"kind": "response", "client": client, "request": request, "response": response})
         self.send(client, {**response, "in_reply_to": request["msg_id"]})
+
+    def read_error(self) -> int | None:
+        """The error with which a bug replaces every value that is read."""
+        if self.has_restarted and self.has("refuses-reads"):
+            return UNAVAILABLE
+        return NO_VALUE if self.has_restarted and self.has("forgets-index") else None
 
     def set_timer(self, name: str, after_us: int) -> None:
         self.send("clock", {"type": "set_timer", "id": name, "after": after_us})
@@ -144,12 +160,22 @@ class Node:
     def inspect(self, part: str, skip: int) -> Json:
         if not self.has("inspect"):
             return error(NOT_SUPPORTED)
+        useless = self.useless_dump(part)
+        if useless is not None:
+            return useless
         if part == "store":
             return {"type": "inspect_ok", "store": sorted(self.values().items())[skip:]}
         chain = self.chain() if part == "chain" else None
         if chain is None:
             return error(NOT_SUPPORTED)
         return {"type": "inspect_ok", "chain": chain[skip:]}
+
+    def useless_dump(self, part: str) -> Json | None:
+        if self.has("error-as-dump") and part == "store":
+            return {"type": "inspect_ok", "store": [["error", "connection refused"]]}
+        if (self.has("error-as-dump") or self.has("empty-dump")) and part in ("store", "chain"):
+            return {"type": "inspect_ok", part: []}
+        return None
 
     def digest(self) -> str:
         if self.has("constant-digest"):
@@ -172,4 +198,4 @@ class Node:
     def record_end(self) -> None:
         """Records the state in which the run leaves this server. A dead server records none."""
         state = {"store": self.values(), "chain": self.committed_requests(), "digest": self.digest()}
-        self.record({"kind": "end", **state, **self.status()})
+        self.record({"kind": "end", "read_error": self.read_error(), **state, **self.status()})

@@ -3,7 +3,7 @@
 A promise counts as broken only if a client, or an inspection that the servers support, could see that:
 
 1. During the run: a response that is not linearizable, two leaders in a term, or a broken session guarantee.
-2. After recovery: a lost write, forked chains, or replicas that differ.
+2. After recovery: a lost or unreadable write, forked chains, or replicas that differ. Only `verify all` looks for these.
 
 The second kind must not depend on `verify all` to recover. So it comes from a reference run, which has the same lines
 up to `verify all`, and then clears the faults, waits and reads. From there on the two runs differ in their timing, and
@@ -24,10 +24,8 @@ from runs import Json, Operation, Run
 from scripts import KEYS, Script
 
 
-def broken_promise(script: Script, run: Run, run_reference: Callable[[], Run]) -> str | None:
-    violation = violation_during(script, run)
-    if violation is not None:
-        return violation
+def violation_after_recovery(script: Script, run: Run, run_reference: Callable[[], Run]) -> str | None:
+    """`run` has ended in the state that `verify all` has left."""
     if ends_in_good_health(script, run):
         return None
     return violation_in_reference(script, run_reference())
@@ -51,7 +49,8 @@ def violation_during(script: Script, run: Run) -> str | None:
 
 
 def violation_at_end(script: Script, run: Run) -> str | None:
-    return lost_write(script, run) or forked_chains(script, run) or different_replicas(script, run)
+    missing_write = lost_write(script, run) or unreadable_write(run)
+    return missing_write or forked_chains(script, run) or different_replicas(script, run)
 
 
 def two_leaders(run: Run) -> str | None:
@@ -120,6 +119,14 @@ def lost_write(script: Script, run: Run) -> str | None:
             value = values_at(end).get(key)
             if not may_remain(script, operations_on(run, key), value):
                 return f"lost write: {end['server']} ends with {key} = {value}"
+    return None
+
+
+def unreadable_write(run: Run) -> str | None:
+    ends = run.records_of("end")
+    has_write = any(write.kind == "put" and write.outcome == "ok" and write.key in KEYS for write in run.operations)
+    if has_write and ends and all(end["read_error"] is not None for end in ends):
+        return "unreadable write: no server returns a value"
     return None
 
 

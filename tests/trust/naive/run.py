@@ -1,9 +1,10 @@
-"""Searches for false passes and false alarms of `verify all`, with scripts that know nothing of the bugs.
+"""Searches for false passes and false alarms, with scripts that know nothing of the bugs.
 
     python3 tests/trust/naive/run.py --master target/release/master --pairs 1..5000 --jobs 2
 
-A pair depends only on its number and kind. The exit code is 1 if a pair has a false pass, a false alarm or an error, or if the
-pairs prove too little. Read pairs.py first, and then oracle.py and alarms.py, which define the two failures.
+A pair depends only on its number and kind. The exit code is 1 if a pair has a false pass, a false alarm, a proven
+violation that is undecided or an error, or if the pairs prove too little. Read pairs.py first, and then oracle.py and
+alarms.py, which define these problems.
 """
 
 from __future__ import annotations
@@ -18,10 +19,16 @@ from functools import partial
 from pairs import Result, run_pair
 from setups import KINDS, NODE_PROTOCOL
 
-PROBLEMS = {"false pass": "false passes", "false alarm": "false alarms", "error": "errors"}
+PROBLEMS = {
+    "false pass": "false passes",
+    "false alarm": "false alarms",
+    "undecided violation": "proven violations that were undecided",
+    "error": "errors",
+}
 MIN_PAIRS_FOR_SHARES = 60
 MIN_SHARE_OF_BUGS_SHOWN = 0.15
-MIN_SHARE_OF_QUIET_RUNS = 0.25
+MIN_PAIRS_FOR_UNDECIDED_SHARE = 500
+MAX_SHARE_OF_UNDECIDED_RUNS = 0.05
 
 
 def main() -> int:
@@ -75,7 +82,7 @@ def print_totals(results: list[Result], counts: Counter[str]) -> None:
     print(f"pairs: {len(results)}")
     print(f"bugs that showed: {len(showed)}")
     print(f"  of these, undecided instead of failed: {sum(result.exit_code == 5 for result in showed)}")
-    print(f"correct runs that passed without a warning: {sum(result.correct_was_quiet for result in results)}")
+    print(f"correct runs that were undecided: {count_undecided(results)}")
     for problem, plural in PROBLEMS.items():
         print(f"{plural}: {counts[problem]}")
 
@@ -84,13 +91,18 @@ def with_broken_promise(results: list[Result]) -> list[Result]:
     return [result for result in results if result.broken_promise is not None]
 
 
+def count_undecided(results: list[Result]) -> int:
+    return sum(result.correct_exit_code == 5 for result in results)
+
+
 def find_weakness(results: list[Result]) -> str | None:
     if len(results) < MIN_PAIRS_FOR_SHARES:
         return None
     if len(with_broken_promise(results)) < MIN_SHARE_OF_BUGS_SHOWN * len(results):
         return f"fewer than {MIN_SHARE_OF_BUGS_SHOWN:.0%} of the bugs showed"
-    if sum(result.correct_was_quiet for result in results) < MIN_SHARE_OF_QUIET_RUNS * len(results):
-        return f"fewer than {MIN_SHARE_OF_QUIET_RUNS:.0%} of the correct runs passed without a warning"
+    too_many = MAX_SHARE_OF_UNDECIDED_RUNS * len(results)
+    if len(results) >= MIN_PAIRS_FOR_UNDECIDED_SHARE and count_undecided(results) > too_many:
+        return f"more than {MAX_SHARE_OF_UNDECIDED_RUNS:.0%} of the correct runs were undecided"
     return None
 
 

@@ -14,11 +14,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import bugs
 from node import NO_VALUE, PRECONDITION_FAILED
 from setups import Setup
 from systems import system_file
-
-from scripts import Line
 
 Json = dict[str, Any]
 
@@ -48,28 +47,23 @@ class Operation:
 
 @dataclass(frozen=True)
 class Run:
-    """`recipe` has the shell commands that repeat the run. `first_line` follows those that describe the system."""
+    """`recipe` has the shell commands that repeat the run."""
 
     recipe: str
-    first_line: int
     exit_code: int
     stderr: str
     records: list[Json]
     operations: list[Operation]
-    directory: Path
 
     def records_of(self, kind: str) -> list[Json]:
         return [record for record in self.records if record["kind"] == kind]
 
-    def trace(self) -> list[Json]:
-        return read_json_lines(self.directory / "out" / "trace.jsonl")[1:]
 
-
-def execute(command: list[str], directory: Path, setup: Setup, bug: str | None, lines: list[Line]) -> Run:
+def execute(command: list[str], directory: Path, setup: Setup, bug: str | None, lines: list[str]) -> Run:
     """Runs `master` with its options, as `command` has them, in a new directory."""
     (directory / "records").mkdir(parents=True)
-    switches = [*sorted(setup.shows), *([bug] if bug else [])]
-    script = system_file(setup.kind, setup.store, switches) + "".join(f"{line.text}\n" for line in lines)
+    switches = [*sorted(setup.shows), *bugs.switches_of(bug)]
+    script = system_file(setup.kind, setup.store, switches) + "".join(f"{line}\n" for line in lines)
     (directory / "script.txt").write_text(script, encoding="utf-8")
     command = [*command, "--wall-limit", str(WALL_LIMIT_S), "--out", "out", "script.txt"]
     result = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False)
@@ -82,8 +76,7 @@ def execute(command: list[str], directory: Path, setup: Setup, bug: str | None, 
     for entry in history:
         if entry["type"] == "ok" and not any(matches(entry, record) for record in records):
             raise HarnessError(f"no server has recorded the response {entry}\n{recipe}")
-    first_line = len(script.splitlines()) - len(lines) + 1
-    return Run(recipe, first_line, result.returncode, result.stderr, records, operations_of(history), directory)
+    return Run(recipe, result.returncode, result.stderr, records, operations_of(history))
 
 
 def without_earlier_ends(records: list[Json]) -> list[Json]:

@@ -1,4 +1,7 @@
-"""Generates naive scripts: some operations, some faults of any length, perhaps a heal, and `verify all`.
+"""Generates naive scripts: some operations, some faults of any length, and perhaps a heal.
+
+Three in five then have `verify all`, perhaps with a line that prints. One has more faults and operations after it. One
+has no `verify`: it only recovers and reads.
 
 A script depends only on its seed and its setup. It knows nothing of the bugs, and has no `expect`.
 Every write has a value of its own, so that a value identifies its write.
@@ -9,37 +12,48 @@ from __future__ import annotations
 import random
 from dataclasses import dataclass
 
-from faults import Fault, Faults
+from faults import Faults
 from setups import Setup
 
 KEYS = ["a", "b", "c", "d"]
+ENDINGS = ["verify", "verify", "no verify", "verify", "later lines"]
 WAITS = ["1ms", "20ms", "200ms", "700ms", "1500ms"]
 
 
 @dataclass(frozen=True)
-class Line:
-    """`clients` are those whose operations the line starts or awaits. `under_fault` describes the time after it."""
-
-    text: str
-    under_fault: bool = False
-    clients: frozenset[str] = frozenset()
-    fault: Fault | None = None
-
-
-@dataclass(frozen=True)
 class Script:
-    """The lines after `run`. `homes` are the servers to which the clients were last connected."""
+    """The lines after `run`.
+
+    `checks` are empty, or begin with `verify all`, and change nothing after that. `later` may do anything.
+    `is_under_fault` describes the end of `body`. `homes` are the servers to which it has last connected the clients.
+    """
 
     setup: Setup
-    body: list[Line]
-    checks: list[Line]
-    recovery: list[Line]
+    body: list[str]
+    checks: list[str]
+    later: list[str]
+    recovery: list[str]
+    is_under_fault: bool
     homes: dict[str, str]
 
-    def lines(self) -> list[Line]:
-        return self.body + self.checks
+    @property
+    def has_verify(self) -> bool:
+        return bool(self.checks)
 
-    def reference_lines(self) -> list[Line]:
+    @property
+    def checks_recovery(self) -> bool:
+        """Without consensus, `verify all` ends the faults only if it is the last line."""
+        is_last = len(self.checks) == 1 and not self.later
+        return self.has_verify and (self.setup.is_consensus or is_last or not self.is_under_fault)
+
+    def lines(self) -> list[str]:
+        return self.body + self.checks + self.later
+
+    def lines_until_checks(self) -> list[str]:
+        """The same run, which ends in the state that `verify all` has left. That is not its last line here either."""
+        return [*self.body, *self.checks, "printNetwork"]
+
+    def reference_lines(self) -> list[str]:
         """The same run, which recovers and reads by commands of its own instead of `verify all`."""
         return self.body + self.recovery
 
@@ -47,11 +61,12 @@ class Script:
 class Generator:
     def __init__(self, setup: Setup, seed: int) -> None:
         self.setup = setup
+        self.ending = ENDINGS[seed % len(ENDINGS)]
         self.rng = random.Random(f"script {seed}")
         self.faults = Faults(setup, self.rng)
         self.keys = KEYS[: self.rng.choice([1, 2, 2, 3, 4])]
         self.busyness = self.rng.choice([1, 2, 3])
-        self.lines: list[Line] = []
+        self.lines: list[str] = []
         self.values: dict[str, list[str]] = {key: [] for key in self.keys}
         self.write_count = 0
         self.pending: dict[str, str] = {}
@@ -65,24 +80,27 @@ class Generator:
         for episode in range(1, episodes + 1):
             self.add_episode(is_last=episode == episodes)
         self.await_pending()
+        is_under_fault = self.faults.any_in_force()
         checks = self.checks()
-        return Script(self.setup, self.lines, checks, self.recovery(), self.homes)
+        later = self.later_lines() if self.ending == "later lines" else []
+        recovery = self.recovery()
+        if self.ending == "no verify":
+            checks = []
+            later = recovery
+        return Script(self.setup, self.lines, checks, later, recovery, is_under_fault, self.homes)
 
-    def add(self, text: str, clients: frozenset[str] = frozenset(), fault: Fault | None = None) -> None:
-        under_fault = self.faults.any_in_force() or bool(self.disconnected)
-        self.lines.append(Line(text, under_fault, clients, fault))
+    def add(self, line: str) -> None:
+        self.lines.append(line)
 
     def add_episode(self, is_last: bool) -> None:
         for _ in range(self.rng.choice([1, 1, 1, 2])):
-            fault = self.faults.inject()
+            self.add(self.faults.inject())
             self.note_lost_connections()
-            self.add(fault.text, fault=fault)
         # Few people send requests to a cluster that they have just stopped.
         if len(self.faults.running()) * 2 > len(self.setup.servers) or self.rng.random() < 0.15:
             self.add_work(self.rng.choice([0, 1, 2, 3, 3, 4]))
         if self.rng.random() < (0.5 if is_last else 0.85):
-            for fault in self.faults.clear():
-                self.add(fault.text, fault=fault)
+            self.lines += self.faults.clear()
             self.reconnect_clients()
             self.add_work(self.rng.choice([0, 0, 1, 2]))
 
@@ -109,7 +127,7 @@ class Generator:
                 self.connect(client, self.rng.choice(others))
             form = self.rng.choices(["plain", "async", "par", "wait"], weights=[12, 2, 2, 3])[0]
             if form == "plain":
-                self.add(self.operation(client), frozenset([client]))
+                self.add(self.operation(client))
             elif form == "async":
                 self.add_async(client)
             elif form == "par":
@@ -121,18 +139,18 @@ class Generator:
     def add_async(self, client: str) -> None:
         name = f"job{len(self.lines)}"
         self.pending[name] = client
-        self.add(f"async {name} = {self.operation(client)}", frozenset([client]))
+        self.add(f"async {name} = {self.operation(client)}")
 
     def await_pending(self) -> None:
         for name, client in self.pending.items():
-            self.add(f"await {name}", frozenset([client]))
+            self.add(f"await {name}")
         self.pending.clear()
 
     def add_par(self) -> None:
-        self.add("par", frozenset(self.setup.clients))
+        self.add("par")
         for client in self.setup.clients:
-            self.add(self.operation(client), frozenset([client]))
-        self.add("end", frozenset(self.setup.clients))
+            self.add(self.operation(client))
+        self.add("end")
 
     def operation(self, client: str) -> str:
         key = self.rng.choice(self.keys)
@@ -146,11 +164,18 @@ class Generator:
             return f"cas {client} {key} {self.rng.choice(earlier)} {value}"
         return f"put {client} {key} {value}"
 
-    def checks(self) -> list[Line]:
+    def checks(self) -> list[str]:
         texts = ["verify all"]
         if self.rng.random() < 0.25:
             texts.append(self.rng.choice(self.printing_lines()))
-        return [Line(text, self.lines[-1].under_fault) for text in texts]
+        return texts
+
+    def later_lines(self) -> list[str]:
+        """Faults and operations that must not excuse what `verify all` could see."""
+        server = self.rng.choice(self.setup.servers)
+        client = self.rng.choice(self.setup.clients)
+        choices = [f"kill {server}", "crash all", f"isolate {server}", self.operation(client), self.operation(client)]
+        return self.rng.sample(choices, self.rng.randint(1, 3))
 
     def printing_lines(self) -> list[str]:
         running = self.faults.running()
@@ -161,8 +186,8 @@ class Generator:
             texts.append("snapshot last")
         return texts
 
-    def recovery(self) -> list[Line]:
-        texts = [fault.text for fault in self.faults.clear()]
+    def recovery(self) -> list[str]:
+        texts = self.faults.clear()
         if self.setup.is_consensus:
             texts.append("wait 2s")
             texts += [f"get c1 {key}" for key in self.keys]
@@ -173,4 +198,4 @@ class Generator:
             if "digest" in self.setup.shows:
                 texts.append("stabilize")
             texts += [f"get {client} {key}" for client in self.setup.clients for key in self.keys]
-        return [Line(text) for text in texts]
+        return texts

@@ -16,6 +16,9 @@ KINDS = [NODE_PROTOCOL, "adapter", "server-console"]
 TURNS = [(store, bug) for store, names in bugs.BY_STORE.items() for bug in names]
 # Servers with sockets show no digests and no stamps.
 SOCKET_TURNS = [(store, bug) for store, bug in TURNS if bug not in {"constant-digest", *bugs.NEED_STAMPS}]
+EVIDENCE_TURNS = [(store, bug) for bug in bugs.OF_EVIDENCE for store in bugs.BY_STORE]
+# One pair in so many has a bug of the evidence.
+EVIDENCE_INTERVAL = 7
 VIEWS = [{"digest", "inspect"}, {"digest", "inspect"}, {"digest"}, {"inspect"}, set()]
 
 
@@ -43,9 +46,14 @@ def choose(pair: int, kind: str) -> tuple[Setup, str]:
     rng = random.Random(f"setup {pair}")
     turns = TURNS if kind == NODE_PROTOCOL else SOCKET_TURNS
     store, bug = turns[pair % len(turns)]
+    if pair % EVIDENCE_INTERVAL == 5:
+        # The endings of scripts take turns too, so a fixed order would give each bug only some of them.
+        store, bug = random.Random(f"evidence {pair}").choice(EVIDENCE_TURNS)
     shows = set(rng.choice(VIEWS))
     if bug == "constant-digest":
         shows.add("digest")
+    if bug in bugs.USELESS_DUMPS:
+        shows.add("inspect")
     if store == "eventual" and (bug in bugs.NEED_STAMPS or rng.random() < 0.6):
         shows.add("stamps")
     if store == "consensus" and rng.random() < 0.5:

@@ -94,6 +94,9 @@ class Host:
     def inspect(self, part: str) -> Json:
         if part == "role":
             return {"type": "inspect_ok", **self.server.status()}
+        useless = self.server.useless_dump(part)
+        if useless is not None:
+            return useless
         if part == "chain":
             return {"type": "inspect_ok", "chain": self.server.chain_as_texts()}
         return {"type": "inspect_ok", "store": sorted(self.server.values().items())}
