@@ -224,7 +224,8 @@ fn a_terminal_shows_a_warning_once() {
     let cases = [
         ("master -v a.txt", 1, 0),
         ("master a.txt", 1, 0),
-        ("master -v a.txt > out", 1, 1),
+        // The transcript itself has only the code.
+        ("master -v a.txt > out", 1, 0),
         ("master -v a.txt 2> out", 1, 1),
         ("master -v a.txt > out 2>&1", 0, 1),
     ];
@@ -383,7 +384,7 @@ fn an_error_is_explained_and_not_executed() {
     let (_, err, code) = type_at_the_prompt(&[], lines);
     assert!(err.contains("2 | joinClient 1 7\n"), "{err}");
     assert!(err.contains("3 | put 1 a 1\n"), "client 1 was not joined by a line with a mistake: {err}");
-    assert!(err.contains("warning: prompt:5: server 0 is already dead"), "{err}");
+    assert!(err.contains("note: prompt:5: server 0 is already dead"), "{err}");
     assert_eq!(code, Some(0));
 }
 

@@ -80,7 +80,7 @@ fn a_transcript_keeps_its_lines_except_for_warnings() {
     let script = format!("cluster servers=1 clients=1\nput c1 a {value}\nkill s1\nkill s1\n");
     let seen = shown(30, Project::with_files(&[("a.txt", &script)]).path(), "master -v --in-process a.txt");
     assert!(seen.contains(&format!(" put c1 a {value}\n")), "{seen}");
-    assert!(seen.contains("         ! server 1 is already\n             dead\n"), "{seen}");
+    assert!(seen.contains("         ! already-dead s1\n             note: server 1 is\n"), "{seen}");
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_script_of_passing_checks_says_so_only_on_a_terminal() {
     let script = "cluster servers=1 clients=1\nput c1 a 1\nexpect get c1 a == 1\nverify linearizable\n";
     let folder = Project::with_files(&[
         ("a", script),
-        ("warns", &format!("{script}restart s1\n")),
+        ("warns", &format!("{script}nemesis end\n")),
         ("none", "cluster servers=1\n"),
     ]);
     let shown = |line| shown(200, folder.path(), &format!("NO_COLOR=1 master --in-process {line}"));
@@ -190,7 +190,7 @@ fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
     let repeated = master_in(folder.path()).args(["-v", "--in-process", "typed/script.txt"]).output().expect("master");
     let typed = folder.read("typed/transcript.txt");
     let without_wait = |text: &str| -> Vec<String> {
-        text.lines().filter(|line| !line.contains(" wait ") && !line.contains("Ctrl-C")).map(str::to_owned).collect()
+        text.lines().filter(|line| !line.contains(" wait ") && !line.contains("! cancelled")).map(str::to_owned).collect()
     };
     assert_eq!(without_wait(&String::from_utf8_lossy(&repeated.stdout)), without_wait(&typed));
 }

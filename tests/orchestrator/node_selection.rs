@@ -190,7 +190,7 @@ fn roles_wait_for_the_first_election() {
 #[test]
 fn other_commands_do_not_wait() {
     for line in
-        ["crash random", "! crash leader", "when s1 dies: crash leader", "printLeader", "expect leader count == 0"]
+        ["crash random", "! crash leader", "may when s1 dies: crash leader", "printLeader", "expect leader count == 0"]
     {
         let outcome = run(FRESH, &format!("{line}\nexpect leader count == 0"));
         assert_eq!(outcome.verdict, Verdict::Passed, "{line}\n{}", outcome.reported);
@@ -208,7 +208,7 @@ fn without_a_leader_the_warning_says_what_would_help() {
             passed("crash leader\npause s1,s2,s3,s4,s5\ncrash follower", "but 0 of 5 servers can vote"),
             passed("isolate all\ncrash leader", "within 10s; an election needs a majority, but no server is connected"),
             passed("drop * *\ncrash leader", "within 10s; a majority is running"),
-            passed("crash leader\ncrash all except leader\nrestart random\nexpect alive all", "there is no leader"),
+            passed("crash leader\nmay crash all except leader\nrestart random\nexpect alive all", "there is no leader"),
             ("isolate all\nlet old = leader", Verdict::Undecided, "`heal` first"),
         ],
     );

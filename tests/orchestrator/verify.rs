@@ -198,20 +198,16 @@ fn events_that_never_happened_are_not_checked() {
     }
 }
 
-/// Without `verify` the answers are judged too, and the result is printed on standard error.
+/// Without `verify` the responses are judged too.
 #[needs(python3)]
 #[test]
-fn script_without_checks_is_warned_of_anomalies() {
+fn script_without_checks_fails_by_an_anomaly() {
     let (_folder, wrong) = wrong_server("        if after and (", "        if False and (");
     let script = format!(
         "run \"python3 {}\"\ncluster servers=2 clients=1\nput c1 x 1\ncut s1 s2\nput c1 x 2\njoinClient c1 s2\nget c1 x\n",
         quoted(&wrong)
     );
-    let output_for = |options: &[&str]| golden(&Run::start(options, script.as_str()).end());
-    assert_output!(output_for(&[]));
-    let strict = output_for(&["--strict"]);
-    let failure = &format!("\nfailed: {} (", message("violation", &["`sessions`"]));
-    assert!(strict.starts_with("exit code: 1\n") && strict.contains(failure), "{strict}");
+    assert_output!(golden(&Run::start(&[], script.as_str()).end()));
 }
 
 /// Faults that the script leaves active must not count as faults of the servers.

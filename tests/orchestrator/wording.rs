@@ -1,4 +1,4 @@
-//! Tests the separation of wording and data: frozen texts in transcripts, messages on standard error, and kinds in traces.
+//! Tests the separation of wording and data: codes in transcripts, messages on standard error, and kinds in traces.
 
 use std::fs;
 
@@ -27,15 +27,15 @@ fn event(trace: &str, kind: &str) -> Json {
 }
 
 #[test]
-fn a_warning_is_frozen_in_the_transcript_and_reworded_for_people() {
-    let (frozen, message) = ("server 1 is already there", "server 1 is already running");
+fn a_transcript_has_the_code_of_a_finding_and_people_get_its_message() {
+    let (signature, message) = ("already-running s1", "server 1 is already running");
     let script = "joinServer s1\njoinServer s1\n! joinServer s1\n";
     let Outcome { transcript, reported, .. } = run(script);
-    assert!(transcript.contains(&format!("! {frozen}\n")) && transcript.contains(&format!("| {frozen}\n")));
+    assert!(transcript.contains(&format!("! {signature}\n")) && transcript.contains(&format!("| {signature}\n")));
     assert!(reported.ends_with(&format!(":2: {message}\n")) && !transcript.contains(message), "{reported}");
     let trace = trace_of(script);
     let warning = event(&trace, "warning");
-    assert_eq!([&warning["text"], &warning["display"]], [frozen, message]);
+    assert_eq!([&warning["text"], &warning["display"]], [signature, message]);
     assert!(read_diagram(trace.as_bytes()).unwrap().notes.iter().any(|note| note.text == message));
 }
 

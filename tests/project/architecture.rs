@@ -17,7 +17,7 @@ const LAYERS: &[(&str, Layers)] = &[
         "crates/shared/core/src",
         &[
             &["base"],
-            &["checks", "gap"],
+            &["checks", "finding"],
             &["wording", "store"],
             &["fault", "framing", "ip", "ledger"],
             &["http", "wire"],

@@ -6,6 +6,7 @@ use std::process::Command;
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::NodeKind;
 use splitbrain_script as script;
+use splitbrain_core::finding::{Code, Finding, FindingClass, FindingSource, Severity};
 use splitbrain_script::{CommandInfo, DIRECTIVES, MAY_INFO, Phase, Source, Topic, hint_in_yaml};
 
 use crate::support::generated::assert_current;
@@ -110,6 +111,36 @@ fn commands_page() -> String {
 #[test]
 fn generated_commands_are_current() {
     assert_current("docs/reference/commands.md", &commands_page());
+}
+
+const CLASS_HEADINGS: [(FindingClass, &str); 7] = [
+    (FindingClass::Failure, "Failed"),
+    (FindingClass::Undecided, "Undecided"),
+    (FindingClass::Miss, "Undecided if a check or a golden file follows, and else a warning"),
+    (FindingClass::Distortion, "Undecided if a check or any output follows, and else a warning"),
+    (FindingClass::LostOutput, "Undecided with golden files, and else a warning"),
+    (FindingClass::Warning, "Warnings"),
+    (FindingClass::Note, "Notes"),
+];
+
+fn finding_row(code: &Code) -> String {
+    let info = code.info();
+    let finding = Finding::new(*code, "");
+    let mark = |is_set| if is_set { "yes" } else { "" };
+    let may = mark(finding.may_be_excused() && finding.severity != Severity::Note);
+    let transcript = mark(info.source == FindingSource::Script);
+    format!("| `{}` | {} | {may} | {transcript} |\n", info.name, info.description)
+}
+
+#[test]
+fn generated_findings_are_current() {
+    let section = |(class, heading)| {
+        let mut codes: Vec<_> = Code::ALL.iter().filter(|code| code.info().class == class).collect();
+        codes.sort_by_key(|code| code.name());
+        let rows: String = codes.into_iter().map(finding_row).collect();
+        format!("## {heading}\n\n| code | meaning | `may` | transcript |\n|---|---|---|---|\n{rows}")
+    };
+    assert_current("docs/reference/findings.md", &CLASS_HEADINGS.map(section).join("\n"));
 }
 
 /// Returns a script as its canonical lines.

@@ -157,7 +157,7 @@ fn blocks_on_a_slow_link_are_sent_once() {
 #[test]
 fn a_long_piece_that_is_lost_is_sent_again() {
     for protocol in staggered(protocols(), 2, 1) {
-        let comeback = "crash s2\ndrop accept s1 -> s3\ndrop blocks s1 -> s3\nrestart s3\nwait 2s\nheal";
+        let comeback = "crash s2\nmay drop accept s1 -> s3\nmay drop blocks s1 -> s3\nrestart s3\nwait 2s\nheal";
         pieces_for_s3(protocol, comeback, 2);
     }
 }

@@ -41,7 +41,7 @@ fn a_pipe_with_both_outputs_gets_a_warning_once() {
     master_in(folder.path()).args(arguments).stdout(writer.try_clone().unwrap()).stderr(writer).status().unwrap();
     let mut text = String::new();
     reader.read_to_string(&mut text).unwrap();
-    assert_eq!(text.matches("is alive").count(), 1, "{text}");
+    assert_eq!(text.matches("is already running").count(), 1, "{text}");
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn outcome_of(project: &Project, options: &[&str], script: &str) -> Outcome {
 
 impl Outcome {
     fn warns_at(&self, line: usize) -> bool {
-        self.text.contains(&format!("warning: s.txt:{line}: "))
+        ["note", "warning", "undecided"].iter().any(|label| self.text.contains(&format!("{label}: s.txt:{line}: ")))
     }
 }
 

@@ -9,6 +9,7 @@ mod gaps;
 mod grading;
 mod hints;
 mod replays;
+mod misses;
 mod results;
 mod roles;
 mod searches;

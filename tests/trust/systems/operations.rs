@@ -23,8 +23,8 @@ fn a_write_is_repeated_only_after_a_refusal() {
     let refused = run_with("refused=\"not the leader\"", &format!("{}\n{ending}", failing_with("not the leader")));
     assert_eq!(refused, "exit code: 0\nstdout:\n1\na\nstderr:\n");
     let unknown = run_with("refused=\"not the leader\"", &format!("{}\n{ending}", failing_with("disk error")));
-    assert_says(&unknown, 0, "stdout:\n1\nstderr:\nwarning: s.txt:4: ");
-    assert_says(&unknown, 0, "disk error");
+    assert_says(&unknown, 5, "stdout:\n1\nstderr:\nnote: s.txt:4: ");
+    assert_says(&unknown, 5, "disk error");
 }
 
 #[needs(ptrace)]
@@ -56,7 +56,7 @@ fn values_stay_text() {
 fn a_stale_read_fails_under_consensus() {
     let lines = "put c1 a 1\njoinClient c1 s2\nget c1 a";
     assert_says(&run_with("agreement consensus", &format!("{lines}\nverify linearizable")), 1, "`linearizable` check");
-    assert_says(&run_with("agreement consensus", lines), 0, "warning: ");
+    assert_says(&run_with("agreement consensus", lines), 1, "`linearizable` check");
     assert_says(&run_with("", &format!("{lines}\nverify all")), 2, "add `agreement consensus` or `agreement eventual`");
 }
 

@@ -220,7 +220,7 @@ fn a_check_that_cannot_fail_does_not_pass() {
             ("pause all\nexpect not leader == other for 1s", 5, "no running server"),
             ("pause s1\nexpect alive s1 for 1s", 5, "no running server"),
             ("kill all\nexpect messages transfer == 0\nexpect leader count == 0", 0, ""),
-            ("async b = put c1 a 2\nexpect not answered b within 5s\nawait b", 0, "checks only this instant"),
+            ("async b = put c1 a 2\nexpect not answered b within 5s\nawait b", 5, "checks only this instant"),
             ("expect messages >= 0", 2, "true for every number"),
             ("expect not term s1 < 0", 2, "true for every number"),
             ("expect leader count >= 0", 2, "true for every number"),

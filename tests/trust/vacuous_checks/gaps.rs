@@ -34,7 +34,7 @@ const ROWS: [Row; 12] = [
         words: "race detector",
         ..SOUND
     },
-    Row { kind: GapKind::NoEffect, before: "resume s1", words: "not paused", ..SOUND },
+    Row { kind: GapKind::NoEffect, before: "kill s1\npause s1\nrestart s1", code: 5, words: "cannot be paused", ..SOUND },
     Row {
         kind: GapKind::NoEvidence,
         after: "snapshot end parts=output",
@@ -235,7 +235,8 @@ fn the_table_has_every_kind_and_every_subcommand() {
 #[test]
 fn gaps_of_built_in_servers_reach_compare_the_html_report_and_the_library() {
     let cases = [
-        (GapKind::NoEffect, "restart s1", Verdict::Passed),
+        (GapKind::NoEffect, "crash minority except all", Verdict::Passed),
+        (GapKind::NoEffect, "when s1 dies: heal\nexpect alive all", Verdict::Undecided),
         (GapKind::Other, "put c1 x 1;", Verdict::Passed),
         (GapKind::NoEvidence, "verify linearizable", Verdict::Undecided),
         (GapKind::Inconclusive, "put c1 x a\nexpect not get c1 x == \"a\"", Verdict::Undecided),

@@ -1,4 +1,4 @@
-//! A result is no warning, a fault that only a check has seen is one, and `must` and `!` belong to their operation.
+//! A result and an idle fault are notes, and `must` and `!` belong to their operation.
 
 use crate::trust::vacuous_checks::{assert_says, master, project_with};
 
@@ -17,7 +17,7 @@ fn an_expected_result_is_a_note() {
         ("cas c1 y 1 2", 0, "note: s.txt:3"),
         ("crash followers; async w = put c1 x 2; expect not answered w for 1s", 0, "note: s.txt:4"),
         ("crash followers; async w = put c1 x 2; expect not answered w for 1s; await w", 0, "note: s.txt:6"),
-        ("crash followers; async w = put c1 x 2", 1, "warning: s.txt:4"),
+        ("crash followers; async w = put c1 x 2", 0, "note: s.txt:4"),
     ] {
         assert_says(&run(lines), code, label);
     }
@@ -60,8 +60,9 @@ fn a_prefix_does_not_widen_what_may_run_in_the_background() {
 #[test]
 fn a_fault_that_only_a_check_has_seen_had_no_effect() {
     for fault in ["isolate leader", "pause leader"] {
-        assert_says(&run(&format!("wait 10ms; {fault}; verify all")), 1, "had no effect");
-        assert_says(&run(&format!("wait 10ms; {fault}; wait 1s; verify all")), 0, "all: holds");
+        assert_says(&run(&format!("wait 10ms; {fault}; verify all")), 0, "had no effect");
+        let output = run(&format!("wait 10ms; {fault}; wait 1s; verify all"));
+        assert!(output.contains("all: holds") && !output.contains("had no effect"), "{output}");
     }
 }
 
@@ -76,8 +77,8 @@ fn a_random_role_twice_in_a_list_is_one_server() {
 }
 
 #[test]
-fn across_seeds_a_fault_warns_only_if_it_never_struck() {
-    for (fault, code) in [("reorder * * 10%; duplicate * * 10%", 0), ("reorder * * 0.0001%", 1)] {
+fn a_random_fault_may_spare_all_messages_but_their_type_must_come() {
+    for (fault, code) in [("reorder * * 10%; duplicate * * 10%", 0), ("reorder * * 0.0001%", 0), ("reorder nominate * * 10%", 5)] {
         let project = project_with("");
         project.write("scripts/a.txt", script(&format!("{fault}; put c1 x 2; expect get c2 x == 2")));
         let output = project.test(&["--deny-warnings", "--seeds", "1..20"]);

@@ -341,7 +341,8 @@ impl Reader {
         self.note(moment, NoteKind::Warning, line);
         self.has_warned = true;
         if line.undecided && self.diagram.undecided.is_none() {
-            self.diagram.undecided = line.text.as_deref().and_then(|text| text.lines().next()).map(str::to_owned);
+            let message = line.display.as_ref().or(line.text.as_ref());
+            self.diagram.undecided = message.and_then(|text| text.lines().next()).map(str::to_owned);
         }
     }
 
