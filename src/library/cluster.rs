@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread::available_parallelism;
 
 use splitbrain_core::base::{NodeName, Verdict};
-use splitbrain_core::finding::{VerdictPolicy, decide};
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 use splitbrain_core::machine::{AnyMachine, Machine, Message as _, Setup};
 use splitbrain_explore::{
     FailingSchedule, FirstFailure, NOTHING_JUDGED, Plan, ScheduleCheck, ScheduleFault, Search, SearchSwitches,
@@ -178,7 +178,7 @@ impl Cluster {
     /// run without an end. Returns the first schedule that fails, in its shortest form. [`Cluster::run`] fails with its
     /// script every time, unless a [seed](Self::with_seed) overrides the one in the script.
     ///
-    /// If the search is undecided, this returns `None` with a warning on standard error. Tests should use
+    /// If the search is undecided, this returns `None`, and says so on standard error. Tests should use
     /// [`Cluster::assert_survives`], which fails then.
     ///
     /// ```
@@ -208,7 +208,7 @@ impl Cluster {
     pub fn explore(&self, seeds: RangeInclusive<u64>) -> Option<FailingSchedule> {
         self.search(seeds).unwrap_or_else(|reason| {
             // The test harness would hide `eprintln!` in a test that passes. Without standard error nobody can be told.
-            let _ = writeln!(io::stderr(), "warning: Cluster::explore: {reason}");
+            let _ = writeln!(io::stderr(), "undecided: Cluster::explore: {reason}");
             None
         })
     }
@@ -247,12 +247,13 @@ impl Cluster {
     /// Returns as an error why a search without findings is undecided, or else prints its warnings.
     fn check_gaps(&self, tally: &Tally, schedules: u64) -> Result<(), String> {
         let gaps = tally.gaps.of_search(schedules);
-        if tally.unjudged == schedules && self.switches.checks_servers() && self.invariants.is_empty() {
-            return Err(NOTHING_JUDGED.to_owned());
-        }
+        let is_unjudged = tally.unjudged == schedules && self.switches.checks_servers() && self.invariants.is_empty();
+        let unjudged = is_unjudged.then(|| Finding::new(Code::NothingToCheck, NOTHING_JUDGED));
         let lines: String = gaps.iter().map(|gap| format!("{gap}\n")).collect();
-        if decide(gaps.iter().map(|it| &it.gap), None, VerdictPolicy::default()) != Verdict::Passed {
-            return Err(format!("not every schedule could be decided\n{lines}"));
+        let findings = unjudged.iter().chain(gaps.iter().map(|it| &it.gap));
+        if decide(findings, None, VerdictPolicy::default()) != Verdict::Passed {
+            let reason = if is_unjudged { NOTHING_JUDGED } else { "not every schedule could be decided" };
+            return Err(format!("{reason}\n{lines}"));
         }
         // As in `explore`, this bypasses the test harness.
         let _ = io::stderr().write_all(lines.as_bytes());

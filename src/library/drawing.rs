@@ -32,8 +32,9 @@ impl ScriptRun {
         let trace = trace.text();
         let mut diagram = read_diagram(trace.as_bytes())
             .unwrap_or_else(|error| Diagram { missing: Some(error.to_string()), ..Diagram::default() });
-        if let Some((at, finding)) = broken.time().zip(broken.take()) {
-            diagram.add_finding(at, &finding.text);
+        let invariant = broken.time().zip(broken.take());
+        if let Some((at, failure)) = &invariant {
+            diagram.add_finding(*at, &failure.text);
         }
         match &outcome {
             Err(panic) => diagram.add_finding(diagram.end, &format!("a server panicked: {panic}")),
@@ -43,8 +44,9 @@ impl ScriptRun {
                 diagram.missing = Some(text.to_owned());
             }
             // The trace lacks the reason if the script has an error, or if the run is too long.
-            Ok(outcome) if outcome.verdict > Verdict::Undecided => {
-                let reason = outcome.reported.lines().find(|line| !line.starts_with("warning"));
+            Ok(outcome) if outcome.verdict > Verdict::Undecided && invariant.is_none() => {
+                let is_gap = |line: &str| ["note", "warning", "undecided", " "].iter().any(|it| line.starts_with(it));
+                let reason = outcome.reported.lines().find(|line| !is_gap(line));
                 diagram.failed_test = reason.map(str::to_owned);
             }
             Ok(_) => {}

@@ -5,9 +5,10 @@ use splitbrain_commands::{
     run_script_with_promises,
 };
 use splitbrain_core::base::Verdict;
+use splitbrain_core::finding::{VerdictPolicy, decide};
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
 use splitbrain_diagram::DrawingSource;
-use splitbrain_explore::{FirstFailure, ScheduleFailure, SearchSwitches, ServerInvariant};
+use splitbrain_explore::{FirstFailure, SearchSwitches, ServerInvariant};
 use splitbrain_orchestrator::{InMemory, Interruption};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Source};
@@ -64,12 +65,7 @@ pub(super) struct ScriptRun {
 impl ScriptRun {
     /// Executes the run, and returns an outcome that can draw it.
     pub fn outcome(self) -> Outcome {
-        let broken = FirstFailure::default();
-        let mut outcome = self.execute(&broken, None);
-        if let Some(ScheduleFailure { text, .. }) = broken.take() {
-            outcome.verdict = outcome.verdict.max(Verdict::Failed);
-            outcome.reported = format!("failed: {text}\n{}", outcome.reported);
-        }
+        let outcome = self.execute(&FirstFailure::default(), None);
         let first = xxh3_64(outcome.transcript.as_bytes());
         Outcome { source: self.into_source(move |second| xxh3_64(second.as_bytes()) == first), ..outcome }
     }
@@ -79,7 +75,7 @@ impl ScriptRun {
         if self.options.name.is_empty() { NAME } else { &self.options.name }
     }
 
-    /// Executes the run. `broken` gets the first invariant that does not hold, of which the outcome says nothing.
+    /// Executes the run. `broken` gets the first invariant that does not hold.
     pub fn execute(&self, broken: &FirstFailure, observer: Option<Box<dyn Observer>>) -> Outcome {
         let printed = Memory::default();
         let transcript = Memory::default();
@@ -100,7 +96,10 @@ impl ScriptRun {
         let (verdict, gaps, reported) = match read(self.name(), &self.script, self.options.protocol) {
             Ok(script) => {
                 let outcome = run_script_with_promises(&script, options, observers, &self.switches.promises());
-                (outcome.verdict, outcome.gaps, stderr.text())
+                let invariant = broken.finding();
+                let verdict = decide(outcome.findings().chain(&invariant), outcome.stop, VerdictPolicy::default());
+                let failure = invariant.map(|it| format!("{}: {it}\n", it.label())).unwrap_or_default();
+                (verdict, outcome.gaps, failure + &stderr.text())
             }
             Err(errors) => (Verdict::Mistake, Vec::new(), format!("{errors}\n")),
         };

@@ -108,7 +108,7 @@ fn the_last_crash_of_the_chosen_server_is_rewritten_in_either_notation() {
     for project in [project, project_with(&yaml)] {
         let report = report_of(&project, &["--node", "s1"]);
         assert_eq!(report["seeds"], json!([{"seed": 1, "server": "s1", "torn": true, "first": 3, "last": 4}]));
-        let expected = format!("seed 1\n{before}crash s1 at call 3 torn\ncrash s2\n{after}");
+        let expected = format!("seed 1\n{before}may crash s1 at call 3 torn\ncrash s2\n{after}");
         assert_eq!(report["groups"][0]["first"]["script"], expected);
     }
 }
@@ -166,7 +166,7 @@ fn each_canonical_outcome_is_tried_and_its_script_fails_again() {
             let group = &report["groups"][0];
             let script = group["first"]["script"].as_str().unwrap_or_default();
             assert_eq!(
-                script.lines().find_map(|line| line.strip_prefix("crash s1 at call ")?.rsplit(' ').next()),
+                script.lines().find_map(|line| line.strip_prefix("may crash s1 at call ")?.rsplit(' ').next()),
                 ending,
                 "{report}"
             );
@@ -232,7 +232,7 @@ fn a_pass_needs_a_check_that_has_examined_the_restarted_server() {
         (format!("restart s1\nasync a = {read}"), 0),
         (format!("restart s1\npar\n{read}\nend"), 0),
         ("restart s1\n! exec s1 \"test -e {data}/other\"".to_owned(), 0),
-        ("restart s1\nexpect not output s1 contains corrupt".to_owned(), 0),
+        ("restart s1\nmay expect not output s1 contains corrupt".to_owned(), 0),
     ] {
         let project = project_with(&format!("{}{LOAD}crash s1\n{lines}\n", START.replace("=1", "=2")));
         let output = golden(&run_crashes(&project, &["--calls", "1"]));
@@ -262,7 +262,7 @@ const BLIND: &str = "the checks pass even if the crash erases all data of s1";
 #[test]
 fn a_check_of_output_that_misses_the_loss_of_all_data_is_a_warning() {
     for nodes in ["s1", "all"].into_iter().step_by(one_of(2)) {
-        let project = project_with(&format!("{START}{LOAD}{ENDING}expect not output {nodes} contains panic\n"));
+        let project = project_with(&format!("{START}{LOAD}{ENDING}may expect not output {nodes} contains panic\n"));
         assert_says(&run_crashes(&project, &["--calls", "1"]), 0, BLIND);
     }
 }
@@ -284,7 +284,7 @@ fn a_node_that_has_only_had_heartbeats_does_not_show_the_data() {
     let server = "import socket, time\ns = socket.socket(type=socket.SOCK_DGRAM)\ns.bind(('', 80))\nwhile True:\n \
                   time.sleep(0.3)\n for node in 's2', 'c1': s.sendto(b'alive', (node, 80))\n";
     let start = "run \"python3 -S server.py\" network=ip\ncluster servers=2 clients=1\n";
-    for check in ["exec s2 \"ls {data}\"", "exec c1 \"true\"", "expect not output s2 contains corrupt"] {
+    for check in ["exec s2 \"ls {data}\"", "exec c1 \"true\"", "may expect not output s2 contains corrupt"] {
         let project = project_with(&format!("{start}{LOAD}crash s1\nrestart s1\nwait 1s\n{check}\n"));
         project.write("server.py", server);
         assert_says(&run_crashes(&project, &["--calls", "1", "--deny-warnings"]), 1, BLIND);
@@ -293,8 +293,28 @@ fn a_node_that_has_only_had_heartbeats_does_not_show_the_data() {
 
 #[needs(ptrace)]
 #[test]
-fn a_script_that_fails_at_a_point_that_is_not_selected_is_a_warning() {
+fn a_script_that_fails_at_a_point_that_is_not_selected_fails_the_sweep() {
     let project =
         project_with(&format!("{START}{LOAD}exec s1 \"sync\"\n{}", ENDING.replace("true", "test ! -e {data}/1.log")));
-    assert_says(&run_crashes(&project, &["--calls", "1"]), 0, "the script fails as it is written");
+    assert_says(&run_crashes(&project, &["--calls", "1"]), 1, "the script fails as it is written");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_line_that_an_early_crash_makes_miss_leaves_its_point_decided() {
+    let lines = "pause s1\nresume s1\nmay crash s1\nrestart s1\nexec s1 \"ls {data}\"\n";
+    assert_says(&run_crashes(&project_with(&format!("{START}{LOAD}{lines}")), &["--calls", "1"]), 0, "failed: 0\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_saved_script_passes_if_the_fix_removes_its_call() {
+    let load = "exec s1 \"sh load.sh {data}\"\npause s1\nresume s1\n";
+    let project = project_with(&format!("{START}{load}{}", ENDING.replace("true", "test ! -e {data}/half")));
+    project.write("load.sh", "mkdir $1/half; sync; rmdir $1/half; sync");
+    let report = report_of(&project, &[]);
+    let saved = report["groups"][0]["saved"].as_str().unwrap_or_else(|| panic!("{report}"));
+    assert_says(&project.run_line(saved), 1, "exited with code 1");
+    project.write("load.sh", "");
+    assert_says(&project.run_line(saved), 0, "");
 }

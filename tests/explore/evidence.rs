@@ -82,12 +82,12 @@ fn shards_of_a_broken_script_merge_to_the_result_of_one_machine() {
 #[test]
 fn the_run_without_faults_heals_the_network_as_a_schedule_does() {
     let script = "cluster servers=2 clients=1\ncut s1 s2\nput c1 x 1\nnemesis for 1s\nstabilize\nexpect stores equal\n";
-    assert_eq!(search(&Project::with_script(script), "--seeds 1 --faults network").0, 0);
+    assert_eq!(search(&Project::with_script(script), "--seeds 1..3").0, 0);
 }
 
 #[needs(ptrace)]
 #[test]
-fn only_an_earlier_fault_excuses_load_and_then_with_a_warning() {
+fn only_an_earlier_fault_excuses_load_and_then_with_a_note() {
     let fails_after = |seconds: u32| format!("async a = exec c1 \"sh -c 'sleep {seconds}; false'\"\nwait 2s\n");
     let cases = [
         (fails_after(1) + "kill s1", 1),
@@ -96,10 +96,9 @@ fn only_an_earlier_fault_excuses_load_and_then_with_a_warning() {
     ];
     for (lines, code) in staggered(cases, 3, 1) {
         let project = Project::with_script(&format!("{HOSTS}nemesis begin\n{lines}\nnemesis end\nawait a\n"));
-        assert_eq!(project.run_line("s.txt").status.code(), Some(code), "{lines}");
-        if code == 0 {
-            assert_eq!(project.run_line("--deny-warnings s.txt").status.code(), Some(1), "{lines}");
-        }
+        let output = golden(&project.run_line("s.txt"));
+        assert!(output.starts_with(&format!("exit code: {code}\n")), "{lines}\n{output}");
+        assert_eq!(output.contains("load has failed after a fault"), code == 0, "{lines}\n{output}");
     }
 }
 
@@ -194,7 +193,9 @@ fn the_faults_of_the_script_are_no_effect_of_the_search() {
     let own_faults = ["", "delay * * 5ms", "kill s1\nrestart s1", "pause s1\nresume s1", "clock s1 jump +1s"];
     for own in staggered(own_faults, 5, 2) {
         let script = format!("{STORE}put c1 x 1\n{own}\nget c1 x\nnemesis for 1s\n{CHECK}");
-        assert_warning_up_to(3 / one_of(3), &script, "network", Some("no fault had an effect"));
+        let (code, report) =
+            search(&Project::with_script(&script), &format!("--seeds 1..{} --faults network", 3 / one_of(3)));
+        assert_eq!((code, &report["gaps"][0]["code"]), (5, &json!("no-fault-effect")), "{report}");
     }
 }
 
@@ -232,7 +233,7 @@ fn only_an_expectation_about_data_reads_it_back() {
 fn the_timer_of_a_server_is_no_work_of_a_command_that_sleeps() {
     let hosts = SERVERS.replace("sleep infinity", "sh -c 'while :; do sleep 1; done'");
     let lines = "nemesis begin\nasync a = exec s2 \"sleep 5\"\nwait 4s\nnemesis end\n";
-    assert_warning_up_to(3 / one_of(3), &format!("{hosts}{lines}{CHECK}"), "all", Some(IDLE));
+    assert_warning(&format!("{hosts}{lines}{CHECK}"), "all", Some(IDLE));
 }
 
 #[needs(bash, ptrace)]

@@ -12,3 +12,4 @@ mod readiness;
 mod scope;
 mod search;
 mod sweeps;
+mod verdicts;

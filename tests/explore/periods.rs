@@ -90,7 +90,7 @@ fn marks_in_the_wrong_order_are_errors() {
 #[test]
 fn a_search_warns_unless_a_check_follows_a_mark() {
     let search = |lines: &str| {
-        in_new_directory(&format!("cluster servers=2\n{lines}\n"), "explore --script s.txt --seeds 1 --jobs 1")
+        in_new_directory(&format!("cluster servers=2\n{lines}\n"), "explore --script s.txt --seeds 1..3 --jobs 1")
     };
     let unchecked = ["expect alive s1", "expect alive s1\nnemesis for 100ms", "nemesis for 100ms\nsnapshot state"];
     for lines in staggered(unchecked, 3, 1) {

@@ -172,7 +172,7 @@ impl BruteRun<'_> {
                     self.execute(&lines)?;
                 }
                 // This ends the run without letting time pass.
-                None => return Err(RunEnd::Finding),
+                None => return Err(RunEnd::Failure),
             }
             self.restart_and_answer()?;
         }
@@ -225,7 +225,7 @@ impl BruteRun<'_> {
         self.left.faults -= u8::from(order.is_some());
         // A scope has crashes within a step only between a write and its sync.
         let is_outside = order.is_some() && (self.run.cluster().is_alive(to) || !self.loss.0.get());
-        if is_outside { Err(RunEnd::Finding) } else { Ok(()) }
+        if is_outside { Err(RunEnd::Failure) } else { Ok(()) }
     }
 
     fn restart_and_answer(&mut self) -> Result<(), RunEnd> {

@@ -36,6 +36,18 @@ fn rounds_give_the_results_of_single_runs_with_fewer_starts() {
 
 #[needs(cc, ptrace)]
 #[test]
+fn rounds_need_their_number_in_the_command_of_each_check() {
+    let load = SHOP.replace("order 1 2", "order {nemesis.round}").replace("\"1, 2\"", "1");
+    let with_one_sound_check = format!("{load}exec c1 \"test {{nemesis.round}} -gt 0\"\n");
+    for script in [load, with_one_sound_check] {
+        let report = master(&shop(&script), &format!("{EXPLORE} --calls lose-reply"), 0);
+        assert_says(&report, "into the command of each check");
+        assert!(!report.contains(" rounds"), "{report}");
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
 fn a_failing_round_is_saved_alone() {
     let project = shop(&shop_in_rounds());
     let report = master(&project, &format!("{EXPLORE} --set bug=no-timeout --calls lose-reply,hang"), 1);
@@ -54,7 +66,7 @@ fn a_failure_that_needs_two_rounds_keeps_both() {
     let load = "until redis-cli -h db set order-$1 1; do echo >> /tmp/leaked; sleep 1; done";
     let script = format!(
         "{REDIS}nemesis begin\nexec c1 \"sh load.sh {{nemesis.round}}\"\nnemesis end\n\
-         exec c1 \"sh -c 'touch /tmp/leaked; test $(wc -l < /tmp/leaked) -lt 2'\"\n"
+         exec c1 \"sh -c 'touch /tmp/leaked; test $(wc -l < /tmp/leaked) -lt 2' {{nemesis.round}}\"\n"
     );
     let project = Project::with_files(&[("s.txt", &*script), ("load.sh", load)]);
     let report = master(&project, &format!("{EXPLORE} --calls lose-reply,lose-request,slow-request"), 1);
@@ -103,6 +115,7 @@ fn an_accepted_failure_hides_no_damage_from_an_earlier_round() {
 #[test]
 fn a_script_that_cannot_repeat_its_round_is_told_so() {
     let script = SHOP.replace("order 1 2", "order 1 2 {nemesis.round}0").replace("\"1, 2\"", "\"1, 10, 2\"");
+    let script = script.replace("ls -m", "env ROUND={nemesis.round} ls -m");
     assert_says(&master(&shop(&script), &format!("{EXPLORE} --calls"), 1), "fails in its second round");
     let script = format!("{}\nexec c1 \"test {{nemesis.round}} -lt 3\"\n", shop_in_rounds().trim_end());
     assert_says(

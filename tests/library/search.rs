@@ -83,7 +83,7 @@ const STALE_READ: &str = "cluster servers=2 clients=2\nput c1 x 1\nget c2 x\nver
 
 /// Returns the kind of fault that a line of a schedule sets.
 fn fault_of(line: &str) -> Option<ScheduleFault> {
-    Some(match line.split(' ').collect::<Vec<_>>()[..] {
+    Some(match line.trim_start_matches("may ").split(' ').collect::<Vec<_>>()[..] {
         ["drop" | "loss", ..] => ScheduleFault::Losses,
         ["hold" | "delay", ..] => ScheduleFault::Delays,
         ["duplicate", ..] => ScheduleFault::Duplicates,

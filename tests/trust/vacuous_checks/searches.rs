@@ -26,8 +26,8 @@ fn shards_that_have_checked_nothing_merge_to_undecided() {
 
 #[test]
 fn a_workload_that_succeeds_during_the_faults_is_checked() {
-    let directory = project_with("cluster servers=1 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
-    let json = master(&directory, "explore --script s.txt --seeds 1 --faults network --format json");
+    let directory = project_with("cluster servers=3 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
+    let json = master(&directory, "explore --script s.txt --seeds 1..2 --faults network --format json");
     assert!(json.starts_with("exit code: 0\n") && !json.contains("judged"), "{json}");
 }
 
@@ -44,19 +44,18 @@ fn every_check_after_the_faults_counts_as_evidence() {
         ("gossip", "snapshot end", 5),
     ];
     for (protocol, line, code) in cases.into_iter().step_by(one_of(5)) {
-        let start =
-            format!("cluster servers=1 clients=1 protocol={protocol}\nput c1 x 1\nworkload lin-kv rate=0 time=1s\n");
-        let directory = project_with(&format!("{start}{line}\n"));
-        assert_says(&master(&directory, "explore --script s.txt --seeds 1 --faults network"), code, "found: 0");
+        let start = format!("cluster servers=1 clients=1 protocol={protocol}\nput c1 x 1\nnemesis for 3s\n");
+        let directory = project_with(&format!("{start}joinClient c1 s1\n{line}\n"));
+        assert_says(&master(&directory, "explore --script s.txt --seeds 1..3 --faults power"), code, "found: 0");
     }
 }
 
 #[needs(ptrace)]
 #[test]
 fn command_that_ends_after_the_faults_counts_as_evidence() {
-    let script = "run \"sh -c 'echo ready; exec sleep 1000'\" network=ip ready=\"ready\"\ncluster servers=1\n\
-                  async a = exec s1 \"sleep 1\"\n";
-    let output = master(&project_with(script), "explore --script s.txt --seeds 1 --faults network");
+    let script = "run \"sh -c 'echo ready; exec sleep 1000'\" network=ip ready=\"ready\"\ncluster servers=1 clients=1\n\
+                  async a = exec c1 \"sleep 1\"\n";
+    let output = master(&project_with(script), "explore --script s.txt --seeds 1");
     assert!(output.starts_with("exit code: 0\n") && !output.contains("nothing was checked"), "{output}");
 }
 

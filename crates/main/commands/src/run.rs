@@ -382,11 +382,6 @@ impl Runner {
         });
     }
 
-    /// Lets the run pass if the call of an `intercept` does not come.
-    pub fn allow_missed_calls(&mut self) {
-        self.configure(&(), |experiment, ()| experiment.intercepts.may_miss_calls = true);
-    }
-
     /// Keeps a [log](splitbrain_orchestrator::Interceptor::log) of the calls between programs.
     pub fn log_calls(&mut self) {
         self.configure(&(), |experiment, ()| {

@@ -178,7 +178,7 @@ impl CheckTracker {
             if is_check(statement, is_in_period)
                 && let Some(subject) = Subject::of(statement)
             {
-                subjects.insert((statement.place.line, statement.canonical()), subject);
+                subjects.insert((statement.place.line, statement.canonical_without_may()), subject);
             }
         }
         Self { subjects, ..Self::default() }

@@ -27,8 +27,8 @@ pub(super) struct SeedPlan {
     pub examination: Examination,
     /// Whether a restart waits until the server is ready, and so tests that it starts.
     pub checks_start: bool,
-    /// Whether the first run has failed after its crash.
-    pub has_failed: bool,
+    /// How the first run has failed after its crash, if it has.
+    pub failure: Option<String>,
     /// The points to test.
     pub points: Vec<PlannedPoint>,
 }
@@ -63,7 +63,7 @@ impl SeedPlan {
             return Err(broken(script, seed, run, index));
         }
         script.check_ending(index, server)?;
-        if !crash.data.is_restarted() && run.failure.as_ref().is_none_or(|failure| failure.line.is_some()) {
+        if !crash.data.is_restarted() && run.failure.as_ref().is_none_or(|failure| !failure.is_stopped) {
             return Err(script.missing_restart(index, server));
         }
         let others = run.crashes.iter().filter(|other| other.index == Some(index) && other.server != server);
@@ -90,7 +90,7 @@ impl SeedPlan {
             has_writes: !run.has_nothing_to_lose,
             examination: crash.data.examination,
             checks_start: script.has_readiness_condition(),
-            has_failed: run.failure.is_some(),
+            failure: run.failure.as_ref().map(|failure| failure.text.clone()),
             points,
         })
     }

@@ -22,8 +22,6 @@ const LISTED_RANGES: usize = 10;
 const HEXADECIMAL_DIGITS: usize = 8;
 /// The most gaps in a report.
 const MAX_GAPS: usize = 20;
-const KIND_UNDECIDED: &str = "a check cannot decide";
-const KIND_NOT_REPEATED: &str = "the run does not repeat";
 
 /// The result of a sweep. Displayed, it is the report for people.
 #[derive(Serialize)]
@@ -164,12 +162,11 @@ impl PointResults {
     pub fn add(&mut self, plan: &SeedPlan, point: &PlannedPoint, runs: &[OutcomeRun]) {
         self.tested += 1;
         self.evidence.add(runs);
-        // An early crash makes commands miss their server, so such warnings count only in the unchanged script.
         let gaps = runs.iter().flat_map(|one| &one.run.gaps);
-        self.add_gaps(gaps.filter(|gap| !gap.is_undecided() && !gap.may_follow_from_faults()));
+        self.add_gaps(gaps.filter(|gap| !gap.is_undecided()));
         let failed = runs.iter().find_map(|one| Some((one, one.run.failure.clone()?)));
         let worst = failed.or_else(|| runs.iter().find_map(|one| Some((one, doubt(plan, point, &one.run)?))));
-        let Some((OutcomeRun { outcome, edited, run, lost, .. }, PointFailure { kind, line, text })) = worst else {
+        let Some((OutcomeRun { outcome, edited, run, lost, .. }, PointFailure { kind, line, text, .. })) = worst else {
             return;
         };
         let is_undecided = run.failure.is_none();
@@ -196,49 +193,50 @@ impl SweepEvidence {
     }
 }
 
-/// Returns the gaps of a sweep whose points have all passed.
-fn gaps_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Vec<Finding> {
-    let mut gaps = Vec::new();
-    if let Some(plan) = plans.iter().find(|plan| plan.has_failed) {
-        let message = format!(
-            "with seed {}, the script fails as it is written, at a crash point that was not selected; add `--calls {}`",
-            plan.seed,
-            plan.numbers.end()
-        );
-        gaps.push(Finding::new(Code::SearchLimit, message));
+/// Returns the failure of a run that has only counted the calls.
+fn failure_of_unchanged_script(plans: &[SeedPlan]) -> Option<Finding> {
+    let (plan, failure) = plans.iter().find_map(|plan| Some((plan, plan.failure.as_ref()?)))?;
+    let message = format!(
+        "with seed {}, the script fails as it is written; to save a script for that point, add `--calls {}`\n{failure}",
+        plan.seed,
+        plan.numbers.end()
+    );
+    Some(Finding::new(Code::FailedSchedule, message))
+}
+
+/// Returns the gap of a sweep whose points have all passed, if no check has examined the recovered data.
+fn gap_of_pass(plans: &[SeedPlan], evidence: &SweepEvidence) -> Option<Finding> {
+    if evidence.points_with_checked_data > 0 {
+        return None;
     }
-    if evidence.points_with_checked_data == 0
-        && let Some(SeedPlan { server_name: server, .. }) = plans.first()
-    {
-        let message = format!(
-            "no check has examined {server} after its restart, so lost data would go unnoticed; after the restart, \
-             read the data with `expect exec` or `exec`, on {server} or through a request to it"
-        );
-        // A sound check may have nothing to ask at the selected points, because nothing was acknowledged yet.
-        // A script may also ask only whether the server starts.
-        let is_sound = plans.iter().any(|plan| plan.examination != Examination::Missing || plan.checks_start);
-        gaps.push(Finding::new(if is_sound { Code::WeakSearch } else { Code::NoCrashPoints }, message));
-    }
-    gaps
+    let server = &plans.first()?.server_name;
+    let message = format!(
+        "no check has examined {server} after its restart, so nothing tests for lost data; after the restart, read the \
+         data with `expect exec` or `exec`, on {server} or through a request to it"
+    );
+    // A sound check may have nothing to ask at the selected points, because nothing was acknowledged yet.
+    // A script may also ask only whether the server starts.
+    let is_sound = plans.iter().any(|plan| plan.examination != Examination::Missing || plan.checks_start);
+    Some(Finding::new(if is_sound { Code::RecoveryNotChecked } else { Code::NoCrashPoints }, message))
 }
 
 /// Returns why a run without a failure does not show that its point passes.
 fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<PointFailure> {
     let found = run.call(plan.rewrite.server, point.number).map(ToString::to_string);
-    let (kind, text) = match point.call.as_ref().map(ToString::to_string) {
+    let gap = match point.call.as_ref().map(ToString::to_string) {
         Some(expected) if found.as_ref() != Some(&expected) => {
             let found = found.map_or_else(|| "missing".to_owned(), |found| format!("`{found}`"));
             let text = format!(
                 "the call was `{expected}` in the first run, but is {found} now; does the program keep files outside \
                  {{data}} and its own /tmp?"
             );
-            (KIND_NOT_REPEATED, text)
+            Finding::new(Code::NotRepeated, text)
         }
         // An early crash leaves a workload nothing to read back. The restart is then the whole test.
         Some(_) if run.has_nothing_to_lose && plan.has_writes => return None,
-        _ => (KIND_UNDECIDED, run.gaps.iter().find(|gap| gap.is_undecided())?.to_string()),
+        _ => run.gaps.iter().find(|gap| gap.is_undecided())?.clone(),
     };
-    Some(PointFailure { kind: kind.to_owned(), line: None, text })
+    Some(PointFailure { kind: gap.code.name().to_owned(), line: None, text: gap.to_string(), is_stopped: false })
 }
 
 impl CrashReport {
@@ -247,7 +245,10 @@ impl CrashReport {
         let PointResults { tested, failed, undecided, numbers, first_points, mut gaps, mut evidence } = results;
         evidence.disk_calls = plans.iter().map(|plan| plan.numbers.end() - plan.numbers.start()).sum();
         if have_all_passed {
-            gaps.extend(gaps_of_pass(plans, &evidence));
+            gaps.extend(gap_of_pass(plans, &evidence));
+        }
+        if failed == 0 {
+            gaps.extend(failure_of_unchanged_script(plans));
         }
         let mut groups = Vec::new();
         for (key, first) in first_points {
@@ -294,13 +295,12 @@ impl CrashReport {
     /// Returns the verdict, which is `Passed` only if there are disk calls and every point has passed.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        match self.failed {
-            1.. => Verdict::Failed,
-            0 if self.tested > 0 && self.tested == self.points && self.undecided == 0 && self.vacuous.is_none() => {
-                decide(&self.gaps, None, VerdictPolicy::default())
-            }
-            0 => Verdict::Undecided,
+        let mut findings: Vec<_> = self.groups.iter().map(PointGroup::finding).collect();
+        findings.extend(self.vacuous.iter().map(|reason| Finding::new(Code::NoCrashPoints, reason)));
+        if self.tested < self.points {
+            findings.push(Finding::new(Code::IncompleteSweep, "not all crash points were tested"));
         }
+        decide(findings.iter().chain(&self.gaps), None, VerdictPolicy::default())
     }
 }
 
@@ -321,6 +321,11 @@ fn why_vacuous(plans: &[SeedPlan], shard: Shard, points: u64) -> Option<String> 
 }
 
 impl PointGroup {
+    fn finding(&self) -> Finding {
+        let code = if self.key.is_undecided { Code::Inconclusive } else { Code::FailedSchedule };
+        Finding::new(code, &self.first.text)
+    }
+
     /// Returns a part of a file name that tells the group from the others of its script.
     #[must_use]
     pub fn file_word(&self) -> String {

@@ -5,17 +5,17 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
 use std::rc::Rc;
 
-use splitbrain_commands::{OnFinding, RunOptions, Script, ScriptOutcome, run_script};
+use splitbrain_commands::{OnFinding, RunOptions, Script, ScriptFailure, ScriptOutcome, run_script};
 use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::fault::DiskFault;
-use splitbrain_core::finding::Finding;
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{
     Death, Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, Observer, ScriptEvent, StopReason,
 };
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
-use splitbrain_explore::{KIND_LIMIT_REACHED, KIND_NODE_FAULT, Plan, SearchError};
+use splitbrain_explore::{Plan, SearchError, can_follow_from_faults};
 use splitbrain_orchestrator::Interruption;
 use splitbrain_process::Processes;
 
@@ -71,9 +71,11 @@ pub(super) struct ObservedCrash {
 pub(super) struct PointFailure {
     /// What failures with the same cause probably share.
     pub kind: String,
-    /// The line of the failed check, or `None` if the run has stopped with an error.
+    /// The line of the failed check, or `None` if the failure concerns the whole run.
     pub line: Option<usize>,
     pub text: String,
+    /// Whether an error has stopped the run before its end.
+    pub is_stopped: bool,
 }
 
 impl PointRunner<'_> {
@@ -85,7 +87,12 @@ impl PointRunner<'_> {
 
     /// Runs the script of a crash point, up to its first failure. Returns `None` if the run was ended early.
     pub fn test(&self, plan: &Plan, replaced: usize) -> Result<Option<ObservedRun>, SearchError> {
-        self.run(&self.script.executable(plan, replaced)?, VecDeque::new(), OnFinding::SkipRest)
+        let mut run = self.run(&self.script.executable(plan, replaced)?, VecDeque::new(), OnFinding::SkipRest)?;
+        // An early crash makes commands miss their server, so such gaps count only in the unchanged script.
+        if let Some(run) = &mut run {
+            run.gaps.retain(|gap| !can_follow_from_faults(gap));
+        }
+        Ok(run)
     }
 
     fn run(
@@ -106,7 +113,8 @@ impl PointRunner<'_> {
         }
         let mut run = run.take();
         run.failure = failure_of(&outcome, &run.output, &self.script.name)?;
-        let undecided = outcome.gaps.iter().filter(|gap| gap.is_undecided()).count() as u64;
+        let undecided =
+            outcome.gaps.iter().filter(|gap| gap.is_undecided() && !can_follow_from_faults(gap)).count() as u64;
         run.has_nothing_to_lose = undecided > 0 && undecided == outcome.unacknowledged_workloads;
         run.gaps = outcome.gaps;
         run.checks = outcome.checks;
@@ -121,31 +129,28 @@ fn failure_of(
     name: &str,
 ) -> Result<Option<PointFailure>, SystemError> {
     let stopped = outcome.stopped.clone().unwrap_or_default();
-    let kind = match (outcome.stop_reason, outcome.failures.first()) {
+    let code = match (outcome.stop_reason, outcome.failures.first()) {
         (Some(StopReason::Environment), _) => {
             return Err(SystemError { attempt: format!("run {name}"), source: io::Error::other(stopped) });
         }
-        (_, Some(finding)) => {
+        (_, Some(ScriptFailure { finding, details, origin, .. })) => {
             // The report has a line of its own for what the crash has lost.
             let mut finding = finding.clone();
-            finding.finding.evidence.retain(|line| !finding.details.losses.contains(line));
-            let mut text = format!("{name}:{}: {finding}", finding.finding.line.unwrap_or_default());
+            finding.evidence.retain(|line| !details.losses.contains(line));
+            let mut text = finding.located(name);
             // The finding of an `exec` has only the exit code.
-            if finding.finding.evidence.is_empty() {
+            if finding.evidence.is_empty() {
                 text.extend(output.iter().flat_map(|line| ["\n  | ", line]));
             }
-            text.extend(finding.origin.iter().flat_map(|note| ["\n  ", note]));
-            return Ok(Some(PointFailure {
-                kind: finding.finding.identifier().clone(),
-                line: Some(finding.finding.line.unwrap_or_default()),
-                text,
-            }));
+            text.extend(origin.iter().flat_map(|note| ["\n  ", note]));
+            let is_stopped = outcome.stop.is_some();
+            return Ok(Some(PointFailure { kind: finding.identifier(), line: finding.line, text, is_stopped }));
         }
         (None, None) => return Ok(None),
-        (Some(StopReason::NodeDied { .. } | StopReason::ProtocolViolation { .. }), None) => KIND_NODE_FAULT,
-        (Some(StopReason::Limit | StopReason::Interrupted), None) => KIND_LIMIT_REACHED,
+        (Some(StopReason::NodeDied { .. } | StopReason::ProtocolViolation { .. }), None) => Code::NodeFault,
+        (Some(StopReason::Limit | StopReason::Interrupted), None) => Code::LimitReached,
     };
-    Ok(Some(PointFailure { kind: kind.to_owned(), line: None, text: stopped }))
+    Ok(Some(PointFailure { kind: code.name().to_owned(), line: None, text: stopped, is_stopped: true }))
 }
 
 /// Fills an [`ObservedRun`] from the events of the trace.
@@ -201,7 +206,7 @@ impl CrashRecorder {
             ScriptEvent::Command { line, text } => {
                 let next = run.unreached.front().and_then(|index| self.plan.lines[*index].statement());
                 self.current = None;
-                if next.is_some_and(|next| next.place.line == *line && next.canonical() == *text) {
+                if next.is_some_and(|next| next.place.line == *line && next.canonical_without_may() == *text) {
                     let calls = run.calls.keys().map(|server| (*server, run.last_call(*server))).collect();
                     self.current = run.unreached.pop_front().map(|index| (index, calls));
                 }

@@ -148,8 +148,8 @@ impl CrashScript {
     /// and new ones get that of the line with the index `replaced`.
     pub(super) fn executable(&self, plan: &Plan, replaced: usize) -> Result<Script, SearchError> {
         let mut source = Source::empty(self.name.clone());
-        for line in &plan.lines {
-            source.push_line(&line.to_string());
+        for (prefix, line) in plan.prefixed_lines() {
+            source.push_line(&format!("{prefix}{line}"));
         }
         let mut script = parse_checked(&source, |statements| check(statements, None))
             .map_err(|errors| SearchError::Invalid(format!("the `crash` line cannot be rewritten:\n{errors}")))?;

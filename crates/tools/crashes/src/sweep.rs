@@ -111,11 +111,11 @@ impl CrashSweep<'_> {
             if run.failure.is_none() && !run.gaps.iter().any(Finding::is_undecided) {
                 let server = &plan.server_name;
                 let message = format!(
-                    "the checks pass even if the crash erases all data of {server}, so lost data would go unnoticed; \
+                    "the checks pass even if the crash erases all data of {server}, so they do not test for lost data; \
                      after the restart, read what the load has written: from {{data}} on {server}, or with a request \
                      from a client to {server}"
                 );
-                let gap = Finding::new(Code::WeakSearch, message);
+                let gap = Finding::new(Code::RecoveryNotChecked, message);
                 results.lock().expect("no thread panics with it").add_gaps([&gap]);
             }
             Ok(())

@@ -2,17 +2,17 @@
 
 use std::fmt::{self, Display, Formatter};
 
+use splitbrain_core::finding::Code;
 use splitbrain_diagram::{Drawing, DrawingSource};
 
-use crate::run::finding::{KIND_PANIC, ScheduleFailure};
+use crate::run::failure::ScheduleFailure;
 use crate::shrink::Counterexample;
 
 /// What is wrong with a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flaw {
-    /// What is broken: the name of a check or of an invariant, `a server fails`, `a server panics`,
-    /// `the run has no end`, or the first words of another finding. Two runs with failures of the same kind probably
-    /// fail for the same reason.
+    /// What is broken: the name of a check or of an invariant, `node-fault`, `panic`, `limit-reached`, or the code of
+    /// another failure with its operands. Two runs with failures of the same kind probably fail for the same reason.
     pub kind: String,
     /// The evidence. It may have several lines.
     pub text: String,
@@ -21,7 +21,7 @@ pub struct Flaw {
 impl Flaw {
     #[doc(hidden)]
     pub fn is_panic(&self) -> bool {
-        self.kind == KIND_PANIC
+        self.kind == Code::Panic.name()
     }
 }
 

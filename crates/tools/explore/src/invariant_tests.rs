@@ -29,7 +29,7 @@ use crate::failing_schedule::FailingSchedule;
 use crate::nemesis::machines::{draw_cluster, draw_schedule};
 use crate::plan::Plan;
 use crate::planted::{BUGS, COUNTS_LEARNERS};
-use crate::run::finding::{FailureCause, FirstFailure, ScheduleFailure};
+use crate::run::failure::{FailureCause, FirstFailure, ScheduleFailure};
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_watched_schedule};
 use crate::shrink::Counterexample;
 

@@ -146,7 +146,7 @@ impl SearchProgress {
 
 /// Returns the calls and the size of a sweep. Its time is a lower bound, because each fault adds a recovery.
 fn overview_notice(overview: &SweepOverview, jobs: usize) -> String {
-    let SweepOverview { calls, schedules, rounds, setup_time, round_time } = overview;
+    let SweepOverview { calls, schedules, rounds, has_check_without_round, setup_time, round_time } = overview;
     let mut text = format!("notice: the fault period has {}:", counted(calls.len() as u64, "call"));
     for (call, requests) in calls {
         text += &format!("\n  {call} ({})", counted(*requests, "request"));
@@ -160,10 +160,15 @@ fn overview_notice(overview: &SweepOverview, jobs: usize) -> String {
         in_words(total.div_f64(jobs as f64).max(Duration::from_secs(1))),
         counted(jobs as u64, "job")
     );
-    if rounds.is_none() && setup_time > round_time && setups >= MIN_TIME_FOR_ADVICE {
+    if *has_check_without_round {
         text += &format!(
-            "\nnotice: start-up takes {:.0}% of that; put `{ROUND_PLACEHOLDER}` into the IDs of the load, so that many \
-             faults share one start (see `master help manual applications`)",
+            "\nnotice: each fault gets a start of its own, because the checks might miss a later round; put \
+             `{ROUND_PLACEHOLDER}` into the command of each check (see `master help manual applications`)"
+        );
+    } else if rounds.is_none() && setup_time > round_time && setups >= MIN_TIME_FOR_ADVICE {
+        text += &format!(
+            "\nnotice: start-up takes {:.0}% of that; put `{ROUND_PLACEHOLDER}` into the IDs of the load and of the checks, \
+             so that many faults share one start (see `master help manual applications`)",
             100.0 * setups.div_duration_f64(total)
         );
     }

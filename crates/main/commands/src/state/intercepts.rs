@@ -33,8 +33,6 @@ pub struct Intercepts {
     pub recovered_at: Time,
     /// Whether a fault has begun since the health checks were last repeated.
     pub needs_health_check: bool,
-    /// Whether the run can pass although a call has not come. In a search, one fault may prevent the call of another.
-    pub may_miss_calls: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -185,7 +183,6 @@ impl Experiment {
                 trap.name
             );
             let InterceptCommand { line, is_optional, .. } = self.intercepts.commands[id];
-            let is_optional = is_optional || self.intercepts.may_miss_calls;
             self.report(Finding::new(Code::CallNeverCame, message).about(&trap.name).at(line).excused_if(is_optional))?;
         }
         Ok(())

@@ -211,6 +211,19 @@ codes! {
         SanitizerReport = "sanitizer-report",
     }
 
+    Failure, Other, Host {
+        /// An invariant of `Cluster::with_invariant` does not hold.
+        BrokenInvariant = "broken-invariant",
+        /// In a search, a server in memory has panicked.
+        Panic = "panic",
+        /// In a search, a node has died although the script did not end it, or has violated the node protocol.
+        NodeFault = "node-fault",
+        /// In a search, a run has reached a limit instead of its end.
+        LimitReached = "limit-reached",
+        /// A schedule of a search, or a crash point, has failed.
+        FailedSchedule = "failed-schedule",
+    }
+
     Undecided, NoEvidence, Script {
         /// A check had nothing to examine.
         NoEvidence = "no-evidence",
@@ -247,6 +260,10 @@ codes! {
         NoCalls = "no-calls",
         /// `crashes` has tested no point at which data could be lost.
         NoCrashPoints = "no-crash-points",
+        /// A search has run no schedule to its end.
+        NoSchedule = "no-schedule",
+        /// Every schedule of a search has ended at an accepted failure.
+        AllAccepted = "all-accepted",
     }
 
     Undecided, Inconclusive, Script {
@@ -261,9 +278,9 @@ codes! {
     }
 
     Undecided, Inconclusive, Host {
-        /// A sweep has not tried all of its faults.
+        /// A sweep or a scope has not tried all of its faults.
         IncompleteSweep = "incomplete-sweep",
-        /// A failure of a sweep has not happened again.
+        /// A call at which a sweep or `crashes` was to inject a fault has not come again.
         NotRepeated = "not-repeated",
         /// A search could not check the liveness that was asked for.
         LivenessNotChecked = "liveness-not-checked",
@@ -281,6 +298,8 @@ codes! {
     Undecided, NoEffect, Host {
         /// Stalls do not hold the processes of a command that write to one file.
         WritersNotHeld = "writers-not-held",
+        /// No fault of a search has had an effect.
+        NoFaultEffect = "no-fault-effect",
     }
 
     Undecided, StaleStall, Host {
@@ -454,8 +473,8 @@ codes! {
     }
 
     Warning, NoEffect, Host {
-        /// No fault of a search has had an effect.
-        NoFaultEffect = "no-fault-effect",
+        /// No server of a search has changed anything in its data directory.
+        IdleDisks = "idle-disks",
         /// The load of a search has left its faults too little time.
         ShortFaultPeriod = "short-fault-period",
         /// A sweep has left some calls out.
@@ -482,10 +501,16 @@ codes! {
         GoldenFileUnused = "golden-file-unused",
         /// A test lacks a golden file.
         GoldenFileMissing = "golden-file-missing",
-        /// The load of a search can show few bugs.
-        WeakLoad = "weak-load",
-        /// A search has not reached all that it could.
-        WeakSearch = "weak-search",
+        /// The load of a search does not run during its faults.
+        LoadMissesFaults = "load-misses-faults",
+        /// The faults of a search have made a line of its load fail in every schedule.
+        LoadAlwaysFails = "load-always-fails",
+        /// The load of a search was over before its faults, and no check reads data.
+        LoadNotReadBack = "load-not-read-back",
+        /// In at most half of the schedules of a search, a check had nothing to examine.
+        UncheckedSchedules = "unchecked-schedules",
+        /// The checks of `crashes` do not depend on the data that the server has recovered.
+        RecoveryNotChecked = "recovery-not-checked",
         /// A program has exited with an error code after its stop signal.
         ShutdownExitCode = "shutdown-exit-code",
         /// The main process of an image does not pass the stop signal on.
@@ -555,8 +580,10 @@ codes! {
         IrregularHistory = "irregular-history",
         /// The ID of an accepted failure covers several messages.
         BroadAcceptance = "broad-acceptance",
-        /// A search has left out a part that does not apply to these servers.
-        SearchLimit = "search-limit",
+        /// A search has left out its own check of liveness, which nobody had asked for.
+        LivenessSkipped = "liveness-skipped",
+        /// A search has guessed the leader, because `role` never named one.
+        LeaderGuessed = "leader-guessed",
     }
 
     Note, NoEffect, Script {

@@ -149,14 +149,6 @@ impl Finding {
         self.severity == Severity::Undecided
     }
 
-    /// Returns whether an injected fault can cause this in a sound test: a command finds its server dead, or a write
-    /// fails.
-    #[must_use]
-    pub fn may_follow_from_faults(&self) -> bool {
-        matches!(self.code.info().class, FindingClass::Note | FindingClass::Warning | FindingClass::Miss)
-            && matches!(self.kind, GapKind::NoEffect | GapKind::NoEvidence | GapKind::Other)
-    }
-
     /// Returns the code and the operands, as transcripts have them: `already-paused s1`.
     #[must_use]
     pub fn signature(&self) -> String {

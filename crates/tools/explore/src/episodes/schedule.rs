@@ -105,7 +105,7 @@ impl EpisodeRun<'_> {
         }
         schedule.begin(run, &plan)?;
         if self.calibration.goal.is_none() && plan.has_steered_workload() {
-            let code = if self.liveness.is_requested() { Code::LivenessNotChecked } else { Code::SearchLimit };
+            let code = if self.liveness.is_requested() { Code::LivenessNotChecked } else { Code::LivenessSkipped };
             run.runner.report_all([Finding::new(code, NO_LIVENESS)])?;
         }
         let mut stage = Stage {
@@ -140,7 +140,7 @@ impl EpisodeRun<'_> {
                 return Err(end);
             }
             if stage.has_role_named_leader == Some(false) {
-                stage.run.runner.report_all([Finding::new(Code::SearchLimit, NO_LEADER)])?;
+                stage.run.runner.report_all([Finding::new(Code::LeaderGuessed, NO_LEADER)])?;
             }
             stage.active.clear();
             stage.hit.clear();
@@ -232,7 +232,7 @@ impl EpisodeRun<'_> {
                 return series::run(stage, faults, self.seed);
             }
         }
-        // The run warns that it had no fault.
+        // The run reports that it had no fault.
         stage.burst(100)?;
         stage.idle_to_end()
     }

@@ -17,7 +17,7 @@ use crate::faults::rapid_faults;
 use crate::faults::shape::ClusterShape;
 use crate::faults::testbed::Testbed;
 use crate::nemesis::Nemesis;
-use crate::run::finding::FirstFailure;
+use crate::run::failure::FirstFailure;
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::traffic::TrafficObserver;
 use crate::run::{ScheduleOutcome, ServersUnderTest, Watch};

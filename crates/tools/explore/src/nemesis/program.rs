@@ -15,7 +15,7 @@ use crate::faults::testbed::Testbed;
 use crate::nemesis::Nemesis;
 use crate::plan::windows::{DEFAULT_FAULT_TIME, RECOVERY_TIME, SlotFaults, WindowKind};
 use crate::plan::{Origin, Plan, PlanLine, takes_time};
-use crate::run::finding::{FailureCause, ScheduleFailure};
+use crate::run::failure::{FailureCause, ScheduleFailure};
 use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME};
 use crate::run::traffic::TrafficObserver;
 

@@ -4,6 +4,7 @@
 //! executed through the text that it prints. So a saved script repeats its run, and the parser rejects a shrunk plan
 //! that names a node which no longer joins.
 
+mod optional;
 pub mod recovery;
 #[cfg(feature = "processes")]
 mod saved_script;
@@ -251,15 +252,15 @@ impl FromIterator<PlanLine> for Plan {
 impl Display for Plan {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let services = self.services();
-        for line in &self.lines {
+        for (prefix, line) in self.prefixed_lines() {
             // The text of a fault seeds its random choices, so the names from services go into a comment.
             if !services.all().is_empty()
                 && line.origin != Origin::User
                 && let Some(legend) = services.legend(&line.to_string())
             {
-                writeln!(f, "{line} # {legend}")?;
+                writeln!(f, "{prefix}{line} # {legend}")?;
             } else {
-                writeln!(f, "{line}")?;
+                writeln!(f, "{prefix}{line}")?;
             }
         }
         Ok(())

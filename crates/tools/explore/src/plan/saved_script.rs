@@ -11,7 +11,11 @@ impl Plan {
     /// Returns the script to save. As an error, it has values in place of parameters, which would change its meaning.
     pub(crate) fn saved_script(&self, parameters: &[Assignment]) -> Result<String, String> {
         let services = self.services();
-        let lines: Vec<_> = self.lines.iter().map(|line| line.saved(&services)).collect();
+        let texts: Vec<_> = self.prefixed_lines().map(|(prefix, line)| line.saved(&prefix, &services)).collect();
+        let lines: Vec<_> = texts
+            .iter()
+            .map(|(text, template)| ExpandedLine { text: text.clone(), template: template.as_deref() })
+            .collect();
         let plain: String = lines.iter().map(|line| format!("{}\n", line.text)).collect();
         match with_parameters(parameters, &lines) {
             None => Ok(plain),
@@ -22,12 +26,14 @@ impl Plan {
 }
 
 impl PlanLine {
-    fn saved(&self, services: &NamedServices) -> ExpandedLine<'_> {
+    /// Returns the text of the line, and its template if it uses parameters.
+    fn saved(&self, prefix: &str, services: &NamedServices) -> (String, Option<String>) {
         // The text of a delay seeds its jitter.
         let depends_on_text = matches!(self.action, Action::Link(LinkAction::Delay { jitter: Some(_), .. }));
         let text =
             if self.origin == Origin::User || depends_on_text { self.to_string() } else { services.render(self) };
-        ExpandedLine { text, template: self.statement().and_then(|statement| statement.template.as_deref()) }
+        let template = self.statement().and_then(|statement| statement.template.as_deref());
+        (format!("{prefix}{text}"), template.map(|template| format!("{prefix}{template}")))
     }
 }
 

@@ -56,7 +56,7 @@ fn a_period_keeps_the_lines_and_the_time_of_the_user() {
     assert_eq!(
         filled(period, &[(3, vec![wait_ms(10), on(Kill, 2)]), (7, vec![between(Cut, 1, 2)])]).to_string(),
         format!(
-            "seed 1\n{CLUSTER}nemesis begin\nwait 10ms\nkill s2\nwait 1990ms\npause s1\npar\nput c1 x 1\nend\n\
+            "seed 1\n{CLUSTER}nemesis begin\nwait 10ms\nkill s2\nwait 1990ms\nmay pause s1\npar\nput c1 x 1\nend\n\
              cut s1 s2\nnetwork reset\nrestart all\nnemesis end\nwait 3s\n"
         )
     );
@@ -116,7 +116,24 @@ fn each_stall_follows_the_run_line_of_its_node() {
     });
     assert_eq!(
         plan.with_stalls(&stalls, &plan.run_numbers()).to_string(),
-        "seed 1\nrun \"a\" network=ip threads=scripted\nstall s1 for 1us at \"f\"\njoinServer 1\n\
-         run \"b threads=random\" threads=scripted\nstall s2 for 1us at \"f\"\njoinServer 2\n"
+        "seed 1\nrun \"a\" network=ip threads=scripted\nmay stall s1 for 1us at \"f\"\njoinServer 1\n\
+         run \"b threads=random\" threads=scripted\nmay stall s2 for 1us at \"f\"\njoinServer 2\n"
     );
+}
+
+#[test]
+fn may_precedes_only_the_lines_that_the_faults_can_make_miss() {
+    let optional = |lines: &str, faults: Vec<Action>| {
+        let plan = compiled(&format!("cluster servers=3 protocol=raft\n{lines}")).with_windows().unwrap();
+        let script = plan.with_faults(&[(plan.first_slot().position, faults)].into()).to_string();
+        parse_schedule(&script, None).unwrap();
+        Vec::from_iter(script.lines().filter_map(|line| Some(line.strip_prefix("may ")?.to_owned())))
+    };
+    let lines = "kill follower\nwhen s1 dies: kill s3\nnemesis begin\nwait 1s\npause s2\nmust resume all\nnemesis end\n\
+                 pause s1\ncrash leader\nmay pause s3\nexpect alive leader\n";
+    let when = "when s1 dies: kill s3";
+    assert_eq!(optional(lines, vec![]), ["pause s3"]);
+    assert_eq!(optional(lines, vec![between(Cut, 1, 2)]), [when, "crash leader", "pause s3"]);
+    assert_eq!(optional(lines, vec![on(Kill, 2)]), [when, "pause s2", "crash leader", "pause s3"]);
+    assert_eq!(optional("nemesis for 1s\n", vec![on(Pause, 1), on(Kill, 2), on(Pause, 3)]), ["pause s3"]);
 }

@@ -2,9 +2,11 @@
 //!
 //! Random faults cause gaps of their own, so not every gap of a schedule counts:
 //!
-//! 1. A warning that faults can cause, such as one about a command without effect, counts if every schedule has it.
-//! 2. Schedules in which a check had nothing to examine are a warning, unless most schedules are undecided.
-//! 3. Any other gap counts as it is, even if only one schedule has it.
+//! 1. A gap that [faults can cause](can_follow_from_faults), such as a command without a target, counts if every
+//!    schedule has it.
+//! 2. A check with nothing to examine counts if most schedules have one. Otherwise the others have tested the servers,
+//!    and the search has a warning.
+//! 3. Any other gap counts, even if only one schedule has it.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -12,10 +14,10 @@ use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::base::counted;
-use splitbrain_core::finding::{Finding, GapKind, Severity};
+use splitbrain_core::finding::{Code, Finding, FindingClass, GapKind, Severity};
 
 use crate::action::Action;
-use crate::plan::Plan;
+use crate::plan::{Origin, Plan};
 
 /// The most different gaps that a search keeps.
 const MAX_GAPS: usize = 256;
@@ -26,8 +28,9 @@ const MAX_NAMED_SEEDS: usize = 10;
 /// The gaps of some schedules. The order in which schedules are added does not matter.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GapTally {
-    /// How many schedules were undecided.
-    undecided: u64,
+    /// In how many schedules a check had nothing to examine.
+    #[serde(rename = "undecided")]
+    without_evidence: u64,
     /// The worst gaps first.
     groups: Vec<SearchGap>,
 }
@@ -47,20 +50,60 @@ pub struct SearchGap {
     pub seeds: BTreeSet<u64>,
 }
 
+/// Returns whether an injected fault can cause a gap in a sound test: a command finds its server dead, an event does not
+/// come, or a program complains.
+#[must_use]
+pub fn can_follow_from_faults(gap: &Finding) -> bool {
+    match gap.code.info().class {
+        FindingClass::Miss => gap.may_be_excused(),
+        FindingClass::Note | FindingClass::Warning => gap.may_be_excused() || gap.kind == GapKind::Other,
+        FindingClass::Undecided => matches!(gap.code, Code::CallNeverCame | Code::StallMissed | Code::NoFaultEffect),
+        FindingClass::LostOutput | FindingClass::Distortion | FindingClass::Failure => false,
+    }
+}
+
+/// Returns whether a gap leaves its schedule undecided, whatever the other schedules have.
+pub(crate) fn leaves_schedule_undecided(gap: &Finding) -> bool {
+    gap.is_undecided() && !can_follow_from_faults(gap)
+}
+
+/// Returns whether a gap says that a check had nothing to examine.
+pub(crate) fn is_lack_of_evidence(gap: &Finding) -> bool {
+    gap.kind == GapKind::NoEvidence && leaves_schedule_undecided(gap)
+}
+
+/// Returns the gaps of a schedule that consists of two runs. One that faults can cause remains only if both have it.
+#[cfg(feature = "processes")]
+pub(crate) fn gaps_of_both_runs(first: &[SearchGap], second: &[SearchGap]) -> Vec<SearchGap> {
+    let remains = |one: &SearchGap, others: &[SearchGap]| {
+        !can_follow_from_faults(&one.gap) || others.iter().any(|other| other.key() == one.key())
+    };
+    let of_first = first.iter().filter(|gap| remains(gap, second));
+    of_first.chain(second.iter().filter(|gap| remains(gap, first))).cloned().collect()
+}
+
 impl SearchGap {
-    /// Returns a gap of a run of `plan`, unless it only says that a random fault came at a bad moment.
+    /// Returns a gap of a run of `plan`, unless it is a note, or only says that the search chose a bad moment for a line.
     pub(super) fn of_run(mut gap: Finding, plan: &Plan) -> Option<Self> {
-        use Action::*;
-        let line = gap.line.take().and_then(|line| plan.lines.get(line.checked_sub(1)?));
-        let command = match line.map(|line| &line.action) {
-            Some(User(_) | BeginPeriod | EndPeriod) => line.map(ToString::to_string),
-            // The search has chosen this check, and counts the schedules in which no check has evidence.
-            Some(Verify(_) | VerifyAll | Stabilize) if gap.kind == GapKind::NoEvidence => return None,
-            Some(Verify(_) | VerifyAll | Stabilize | Seed(_) | Cluster(_) | Nodes(_) | Workload(_) | Stall(_)) => None,
-            Some(_) if gap.may_follow_from_faults() => return None,
-            _ => None,
+        if gap.severity == Severity::Note {
+            return None;
+        }
+        let Some(line) = gap.line.take().and_then(|line| plan.lines.get(line.checked_sub(1)?)) else {
+            return Some(gap.into());
         };
-        Some(Self { command, ..gap.into() })
+        // The search counts the schedules in which none of its checks has evidence.
+        let is_own_check = line.action.is_verify() || line.action == Action::Stabilize;
+        if line.origin != Origin::User && (can_follow_from_faults(&gap) || is_own_check && is_lack_of_evidence(&gap)) {
+            return None;
+        }
+        let is_written = matches!(line.action, Action::User(_) | Action::BeginPeriod | Action::EndPeriod);
+        Some(Self { command: is_written.then(|| line.to_string()), ..gap.into() })
+    }
+
+    /// Returns a gap of the search as a whole.
+    #[cfg(feature = "processes")]
+    pub(crate) fn of_all_schedules(gap: Finding) -> Self {
+        Self { schedules: 0, ..gap.into() }
     }
 
     /// Returns the gap of one run, with the seed of that run.
@@ -68,19 +111,14 @@ impl SearchGap {
         Self { seeds: [seed].into(), ..self }
     }
 
-    /// Returns whether both gaps have the same cause.
-    #[cfg(feature = "processes")]
-    pub(crate) fn is_like(&self, other: &Self) -> bool {
-        self.key() == other.key()
-    }
-
-    /// Returns what gaps with the same cause have in common. Their messages differ in nodes, keys and counts.
-    fn key(&self) -> (Reverse<Severity>, GapKind, &Option<String>, Option<String>) {
+    /// Returns what gaps with the same cause have in common. A command may miss in another way in each schedule, and a
+    /// warning without a command may be about several things.
+    fn key(&self) -> impl Ord + use<'_> {
         let Self { gap, command, .. } = self;
-        let needs_words = command.is_none()
-            && (gap.may_follow_from_faults() || matches!(gap.kind, GapKind::HostFallback | GapKind::Sanitizer));
-        let words = if needs_words { Some(gap.message.replace(|it: char| it.is_ascii_digit(), "")) } else { None };
-        (Reverse(gap.severity), gap.kind, command, words)
+        let code = command.is_none().then_some(gap.code);
+        let needs_words = command.is_none() && gap.severity == Severity::Warning;
+        let words = needs_words.then(|| gap.message.replace(|it: char| it.is_ascii_digit(), ""));
+        (Reverse(gap.severity), gap.kind, can_follow_from_faults(gap), command, code, words)
     }
 }
 
@@ -111,7 +149,7 @@ impl Display for SearchGap {
 impl GapTally {
     /// Adds the gaps of the schedule of a seed.
     pub fn add_schedule(&mut self, seed: u64, gaps: &[SearchGap]) {
-        self.undecided += u64::from(gaps.iter().any(|it| it.gap.is_undecided()));
+        self.without_evidence += u64::from(gaps.iter().any(|it| is_lack_of_evidence(&it.gap)));
         let mut keys = BTreeSet::new();
         for gap in gaps {
             if keys.insert(gap.key()) {
@@ -122,14 +160,15 @@ impl GapTally {
 
     /// Adds the gaps of other schedules.
     pub fn add(&mut self, other: &Self) {
-        self.undecided += other.undecided;
+        self.without_evidence += other.without_evidence;
         for group in &other.groups {
             self.insert(group);
         }
     }
 
     fn insert(&mut self, new: &SearchGap) {
-        match self.groups.binary_search_by(|known| known.key().cmp(&new.key())) {
+        let position = self.groups.binary_search_by(|known| known.key().cmp(&new.key()));
+        match position {
             Ok(index) => {
                 let known = &mut self.groups[index];
                 if new.seeds.first() < known.seeds.first() {
@@ -154,58 +193,70 @@ impl GapTally {
     /// Returns the gaps of a search of so many schedules.
     #[must_use]
     pub fn of_search(&self, schedules: u64) -> Vec<SearchGap> {
-        let mut gaps = self.groups.clone();
-        gaps.retain(|it| !it.gap.may_follow_from_faults() || it.schedules == schedules);
-        for SearchGap { gap, .. } in &mut gaps {
-            if gap.kind == GapKind::NoEvidence && self.undecided <= schedules / 2 {
-                gap.severity = Severity::Warning;
+        let gap_of_search = |group: &SearchGap| {
+            if can_follow_from_faults(&group.gap) {
+                (group.schedules == schedules).then(|| group.clone())
+            } else if is_lack_of_evidence(&group.gap) && self.without_evidence <= schedules / 2 {
+                let gap = Finding::new(Code::UncheckedSchedules, group.gap.to_string()).about(group.gap.code.name());
+                Some(SearchGap { gap, ..group.clone() })
+            } else {
+                Some(group.clone())
             }
-        }
-        gaps
+        };
+        self.groups.iter().filter_map(gap_of_search).collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::finding::Code;
+    use splitbrain_core::finding::Reliance;
 
     use super::*;
 
-    fn tally(kind: GapKind, impact: Severity, seeds: impl IntoIterator<Item = u64>) -> GapTally {
+    /// Returns the tally of schedules in which a check follows two findings with this code.
+    fn tally(code: Code, seeds: impl IntoIterator<Item = u64>) -> GapTally {
+        let reliance = Reliance { has_later_check: true, ..Reliance::default() };
         let mut tally = GapTally::default();
         for seed in seeds {
-            let gaps = [1, 2].map(|node| {
-                let mut gap = Finding::new(Code::OptionIgnored, format!("s{node} in {seed}"));
-                gap.kind = kind;
-                gap.severity = impact;
-                gap.into()
-            });
+            let gaps = [1, 2].map(|node| Finding::new(code, format!("s{node} in {seed}")).weighed(reliance).into());
             tally.add_schedule(seed, &gaps);
         }
         tally
     }
 
     #[test]
-    fn the_impact_on_a_search_follows_from_the_kind_and_the_share_of_schedules() {
+    fn the_impact_on_a_search_follows_from_the_code_and_the_share_of_schedules() {
         use Severity::{Undecided, Warning};
-        for (kind, impact, affected, expected) in [
-            (GapKind::NoEffect, Warning, 9, None),
-            (GapKind::NoEffect, Warning, 10, Some(Warning)),
-            (GapKind::HostFallback, Warning, 1, Some(Warning)),
-            (GapKind::NoEvidence, Undecided, 5, Some(Warning)),
-            (GapKind::NoEvidence, Undecided, 6, Some(Undecided)),
-            (GapKind::Inconclusive, Undecided, 1, Some(Undecided)),
-            (GapKind::DataOutsideDisk, Undecided, 1, Some(Undecided)),
+        for (code, affected, expected) in [
+            (Code::OptionIgnored, 9, None),
+            (Code::OptionIgnored, 10, Some(Warning)),
+            (Code::RoleWithoutLeader, 9, None),
+            (Code::RoleWithoutLeader, 10, Some(Undecided)),
+            (Code::CallNeverCame, 9, None),
+            (Code::NoFaultEffect, 9, None),
+            (Code::NoFaultEffect, 10, Some(Undecided)),
+            (Code::HostFallback, 1, Some(Warning)),
+            (Code::NothingToCheck, 5, Some(Warning)),
+            (Code::NothingToCheck, 6, Some(Undecided)),
+            (Code::Inconclusive, 1, Some(Undecided)),
+            (Code::DataOutsideDisk, 1, Some(Undecided)),
         ] {
-            let gaps = tally(kind, impact, 1..=affected).of_search(10);
+            let gaps = tally(code, 1..=affected).of_search(10);
             let found: Vec<_> = gaps.iter().map(|it| (it.gap.severity, it.schedules)).collect();
-            assert_eq!(found, Vec::from_iter(expected.zip(Some(affected))), "{kind:?} in {affected} of 10");
+            assert_eq!(found, Vec::from_iter(expected.zip(Some(affected))), "{code:?} in {affected} of 10");
         }
     }
 
     #[test]
+    fn schedules_with_a_miss_do_not_count_as_schedules_without_evidence() {
+        let mut sum = tally(Code::NothingToCheck, 1..=2);
+        sum.add(&tally(Code::RoleWithoutLeader, 3..=10));
+        assert_eq!(Vec::from_iter(sum.of_search(10).iter().map(|it| it.gap.code)), [Code::UncheckedSchedules]);
+    }
+
+    #[test]
     fn shards_add_up_to_the_tally_of_one_machine() {
-        let shard = |first, step| tally(GapKind::Inconclusive, Severity::Undecided, (first..=500).step_by(step));
+        let shard = |first, step| tally(Code::Inconclusive, (first..=500).step_by(step));
         let mut sum = shard(2, 2);
         sum.add(&shard(1, 2));
         assert_eq!(sum, shard(1, 1));

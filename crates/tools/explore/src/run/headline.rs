@@ -23,20 +23,20 @@ pub(super) struct HeadlineRecorder {
     leaders: Leaders,
 }
 
-/// An observer of who leads from when on, up to the first finding.
+/// An observer of who leads from when on, up to the first failure.
 #[derive(Clone, Default)]
 struct Leaders(Rc<RefCell<LeaderLog>>);
 
 #[derive(Default)]
 struct LeaderLog {
     changes: Vec<(Time, Option<NodeName>)>,
-    has_finding: bool,
+    has_failure: bool,
     services: NamedServices,
 }
 
 impl Observer for Leaders {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
-        self.0.borrow_mut().has_finding |= matches!(event, Event::Script(ScriptEvent::Finding { .. }));
+        self.0.borrow_mut().has_failure |= matches!(event, Event::Script(ScriptEvent::Finding { .. }));
         if let Event::Script(ScriptEvent::ServiceNamed(service)) = event {
             self.0.borrow_mut().services.add(service);
         }
@@ -44,7 +44,7 @@ impl Observer for Leaders {
     }
 
     fn measure(&mut self, at: Time, measure: &Measure<'_>) {
-        if let (Measure::Leads { leader }, LeaderLog { changes, has_finding: false, .. }) =
+        if let (Measure::Leads { leader }, LeaderLog { changes, has_failure: false, .. }) =
             (measure, &mut *self.0.borrow_mut())
         {
             changes.push((at, leader.map(|leader| leader.server)));
@@ -64,22 +64,22 @@ impl HeadlineRecorder {
         Self { log, leaders }
     }
 
-    /// Returns the line for a finding, or `None` if the finding itself says as much.
-    pub fn headline(&self, finding: &ScriptFailure) -> Option<String> {
-        self.leaders.0.borrow().services.describe(|| self.describe(finding))
+    /// Returns the line for a failure, or `None` if the failure itself says as much.
+    pub fn headline(&self, failure: &ScriptFailure) -> Option<String> {
+        self.leaders.0.borrow().services.describe(|| self.describe(failure))
     }
 
-    fn describe(&self, finding: &ScriptFailure) -> Option<String> {
+    fn describe(&self, failure: &ScriptFailure) -> Option<String> {
         use FailureKind::{
             Divergence, DuplicateRequest, FailedProbe, ReorderedWrite, StaleRead, UnreadableLog, Violation,
         };
-        if finding.program.is_some() {
-            return with_logged_error(&finding.finding.message, &finding.finding.evidence);
+        if failure.program.is_some() {
+            return with_logged_error(&failure.finding.message, &failure.finding.evidence);
         }
         let mut at = Time(u64::MAX);
-        let seen = match (finding.check.as_str(), &finding.kind) {
+        let seen = match (failure.check.as_str(), &failure.kind) {
             ("linearizable" | "lin-kv" | "register", _) => {
-                let (answered, text) = self.impossible_answer(finding.kind == FailureKind::InvalidWorkload)?;
+                let (answered, text) = self.impossible_answer(failure.kind == FailureKind::InvalidWorkload)?;
                 at = answered;
                 text
             }
@@ -88,7 +88,7 @@ impl HeadlineRecorder {
             // `workload durable` lists its lost writes, and shares only its name with `verify durable`.
             (_, FailureKind::InvalidWorkload) => return None,
             ("durable", _) => {
-                format!("an acknowledged write can be lost: {}", finding.finding.evidence.first()?.trim())
+                format!("an acknowledged write can be lost: {}", failure.finding.evidence.first()?.trim())
             }
             ("progress", Violation { reason } | FailedProbe { reason, .. }) => {
                 format!("clients are still waiting after all faults were cleared: {reason}")
@@ -158,10 +158,10 @@ pub(super) fn headline_of_death(outcome: &ScriptOutcome) -> Option<String> {
     Some(format!("{}; it logged: {}", outcome.stopped.as_ref()?.lines().next()?, error_line(&log)?))
 }
 
-/// Returns the text of a finding with the error in the log that its evidence quotes.
+/// Returns the text of a failure with the error in the log that its evidence quotes.
 fn with_logged_error(text: &str, evidence: &[String]) -> Option<String> {
     let log: Vec<_> = evidence.iter().filter_map(|line| line.strip_prefix("| ")).collect();
-    // Advice follows in the finding itself.
+    // Advice follows in the failure itself.
     let failure = text.split(';').next()?;
     Some(format!("{failure}; it logged: {}", error_line(&log)?))
 }

@@ -8,12 +8,14 @@ use std::sync::Arc;
 
 use splitbrain_commands::{Command, Runner, Script, ScriptedFault, Statement, TABLE, WaitEnd, check, parse_checked};
 use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::finding::Finding;
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{LineParser, Source};
 
 use crate::action::{Action, script_of};
 use crate::plan::{Plan, PlanLine};
+use crate::run::gaps::leaves_schedule_undecided;
 use crate::run::load::LoadObserver;
 
 /// The name of a schedule in messages.
@@ -25,7 +27,7 @@ type Parser = LineParser<Arc<dyn Command>>;
 #[derive(Debug)]
 pub enum RunEnd {
     /// A check has failed.
-    Finding,
+    Failure,
     /// The rest of the run is of no interest. Its regular end would let time pass until all requests are answered.
     Abandoned,
     /// A node has failed, or the run has reached a limit.
@@ -90,6 +92,11 @@ impl LiveRun {
         self.runner.cluster()
     }
 
+    /// Returns the gaps so far that leave this schedule undecided.
+    pub(crate) fn doubts(&self) -> impl Iterator<Item = &Finding> {
+        self.runner.gaps().iter().filter(|gap| leaves_schedule_undecided(gap))
+    }
+
     /// Notes that the first fault window begins. The checks so far say nothing about the faults, and neither do the
     /// commands that have ended, whenever the script collects their results.
     pub(crate) fn begin_faults(&mut self, has_network_faults: bool) {
@@ -146,7 +153,7 @@ impl LiveRun {
         self.runner.report_all(self.parser.take_warnings().gaps())?;
         self.runner.prepare(std::slice::from_ref(&statement));
         self.runner.run(&statement)?;
-        self.stop_on_finding()
+        self.stop_on_failure()
     }
 
     /// Executes lines in order, until one ends the run.
@@ -186,7 +193,7 @@ impl LiveRun {
     /// If one is impossible whatever follows.
     pub fn probe_workload(&mut self) -> Result<(), RunEnd> {
         self.runner.judge_workload_so_far()?;
-        self.stop_on_finding()
+        self.stop_on_failure()
     }
 
     /// Lets time pass until `is_reached` holds after an event, and then to the next whole millisecond; at most for
@@ -201,11 +208,11 @@ impl LiveRun {
         self.runner.wait_until(longest, is_reached)?;
         self.plan.lines.pop();
         self.plan.lines.push(PlanLine::fault(Action::Wait(self.cluster().now() - begin)));
-        self.stop_on_finding()
+        self.stop_on_failure()
     }
 
-    fn stop_on_finding(&self) -> Result<(), RunEnd> {
-        if self.runner.has_findings() { Err(RunEnd::Finding) } else { Ok(()) }
+    fn stop_on_failure(&self) -> Result<(), RunEnd> {
+        if self.runner.has_findings() { Err(RunEnd::Failure) } else { Ok(()) }
     }
 }
 

@@ -2,7 +2,7 @@
 
 pub mod call_tally;
 mod effects;
-pub mod finding;
+pub mod failure;
 pub mod gaps;
 mod headline;
 pub mod live;
@@ -17,15 +17,15 @@ use std::collections::BTreeSet;
 
 use splitbrain_commands::{OnFinding, RunOptions, Runner, ScriptOutcome, run_script_with_promises};
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::finding::{Code, Finding, Severity};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::Observer;
 use splitbrain_orchestrator::{InMemory, Interruption, ProtocolError, RunError, Spawner};
 use splitbrain_protocols::Protocol;
 
 use crate::plan::Plan;
 use crate::planted::PlantedBug;
-use crate::run::finding::{FailureCause, FirstFailure, KIND_PANIC, ScheduleFailure};
-use crate::run::gaps::SearchGap;
+use crate::run::failure::{FailureCause, FirstFailure, ScheduleFailure};
+use crate::run::gaps::{SearchGap, leaves_schedule_undecided};
 use crate::run::headline::HeadlineRecorder;
 use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, may_flood, parse_schedule};
 use crate::run::load::{LoadCounts, LoadGaps, LoadObserver};
@@ -156,11 +156,10 @@ impl RunConfig {
     pub fn drive(self, driver: &mut Driver<'_>, mut observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
         let protocol = self.options.protocol;
         let interruption = &self.options.interruption.clone();
-        // In memory a recorder would slow down the search, and findings are soon executed again with one.
+        // In memory a recorder would slow down the search, and failures are soon executed again with one.
         let recorder = if protocol.is_none() { Some(HeadlineRecorder::attach(&mut observers)) } else { None };
         let mut runner = Runner::new(self.options, SCRIPT_NAME);
         runner.hide_position();
-        runner.allow_missed_calls();
         runner.set_promises(&self.switches.promises());
         for observer in observers {
             runner.add_observer(observer);
@@ -176,7 +175,7 @@ impl RunConfig {
                 Ok(()) => runner.end(),
                 // Only processes that are shut down can be used again.
                 Err(RunEnd::Abandoned) if protocol.is_none() => runner.shut_down(),
-                Err(RunEnd::Finding | RunEnd::Abandoned) => Ok(()),
+                Err(RunEnd::Failure | RunEnd::Abandoned) => Ok(()),
                 Err(RunEnd::Error(error)) => Err(error),
                 Err(RunEnd::Invalid(text)) => return Some(ScheduleFailure::invalid_script(text)),
             };
@@ -198,14 +197,10 @@ impl RunConfig {
         let uses_wall_clock = runner.cluster().goes_by_wall_clock();
         let assertions = runner.cluster().assertions();
         let is_unjudged = failure.is_none() && runner.judgments() <= early_judgments && !assertions.can_fail();
-        let mut gaps: Vec<_> = runner
-            .gaps()
-            .iter()
-            .filter(|gap| gap.severity > Severity::Note)
-            .filter_map(|gap| SearchGap::of_run(gap.clone(), &plan))
-            .collect();
+        let is_undecided = runner.gaps().iter().any(leaves_schedule_undecided);
+        let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
         // With state machines the search also chooses the operations, so a user has no remedy.
-        if is_unjudged && protocol.is_none() && runner.verdict() == Verdict::Passed {
+        if is_unjudged && protocol.is_none() && !is_undecided {
             gaps.push(Finding::new(Code::NothingToCheck, NOTHING_TO_CHECK).into());
         }
         let unjudged = u64::from(is_unjudged);
@@ -224,7 +219,7 @@ impl RunConfig {
             steps,
             tally,
             gaps,
-            is_undecided: runner.verdict() == Verdict::Undecided,
+            is_undecided,
             uses_wall_clock,
             supports_power_loss,
             is_supervised,
@@ -240,6 +235,7 @@ impl RunConfig {
         let load = LoadObserver::default();
         let observers: [Box<dyn Observer>; 3] =
             [Box::new(traffic.clone()), Box::new(states.clone()), Box::new(load.clone())];
+        let is_program = self.options.protocol.is_none();
         let mut has_disks = false;
         let mut has_fault = false;
         let mut drive = |run: &mut LiveRun| {
@@ -252,10 +248,11 @@ impl RunConfig {
         };
         let mut outcome = self.drive(&mut drive, observers.into_iter().chain(watch).collect());
         if has_disks && !traffic.has_disk_call() {
-            outcome.gaps.push(Finding::new(Code::NoFaultEffect, NO_DISK_CALL).into());
+            outcome.gaps.push(Finding::new(Code::IdleDisks, NO_DISK_CALL).into());
         }
-        // In real time, packets are not events.
-        if !outcome.uses_wall_clock && !has_fault {
+        // In real time, packets are not events. With state machines the search also chooses the operations, and all
+        // faults may be switched off.
+        if is_program && !outcome.uses_wall_clock && !has_fault {
             outcome.gaps.push(Finding::new(Code::NoFaultEffect, NO_FAULT).into());
         }
         traffic.count_into(&mut outcome.tally);
@@ -303,7 +300,7 @@ fn failure_of(
 fn catching_panics<T>(protocol: Option<&Protocol>, run: impl FnOnce() -> T) -> Result<T, ScheduleFailure> {
     catch_quietly(run).map_err(|panic| {
         let who = if protocol.is_some() { "a server" } else { "splitbrain" };
-        ScheduleFailure::new(FailureCause::Panic, KIND_PANIC, format!("{who} panicked: {panic}"))
+        ScheduleFailure::new(FailureCause::Panic, Code::Panic.name(), format!("{who} panicked: {panic}"))
     })
 }
 
@@ -328,7 +325,7 @@ pub fn run_watched_schedule(
     let seen = FirstFailure::default();
     let replay = servers.into().config(Box::new(InMemory), interruption).run_script(text, Vec::from_iter(watch(&seen)));
     match seen.take() {
-        Some(finding) => Replay::failed(finding),
+        Some(failure) => Replay::failed(failure),
         None => replay,
     }
 }

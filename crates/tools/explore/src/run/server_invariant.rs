@@ -7,7 +7,7 @@ use splitbrain_core::base::{NodeName, SystemError, Time};
 use splitbrain_core::machine::Machine;
 use splitbrain_core::trace::{Event, EventHeader, Interest, Observer, ServerActivity, ServerMachine};
 
-use crate::run::finding::{FailureCause, FirstFailure, ScheduleFailure};
+use crate::run::failure::{FailureCause, FirstFailure, ScheduleFailure};
 
 /// A function that checks the servers, and returns what is wrong.
 type Check = dyn Fn(&[ServerMachine<'_>]) -> Result<(), String> + Send + Sync;

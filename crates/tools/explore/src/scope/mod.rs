@@ -53,6 +53,7 @@ use std::str::FromStr;
 
 use serde::Serialize;
 use splitbrain_core::base::{Verdict, counted, grouped};
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 
 use crate::failing_schedule::FailingSchedule;
 
@@ -161,7 +162,7 @@ pub enum ScopeEnd {
     Holds,
     /// This schedule fails, and none with fewer faults does. Its script is shrunk.
     Fails(FailingSchedule),
-    /// Schedules were left out, or none had anything to judge. The text says which.
+    /// Schedules were left out, one could not be decided, or none had anything to judge. The text says which.
     Incomplete(String),
 }
 
@@ -169,11 +170,12 @@ impl ScopeOutcome {
     /// Returns the verdict of the search.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        match self.end {
-            ScopeEnd::Holds => Verdict::Passed,
-            ScopeEnd::Fails(_) => Verdict::Failed,
-            ScopeEnd::Incomplete(_) => Verdict::Undecided,
-        }
+        let finding = match &self.end {
+            ScopeEnd::Holds => None,
+            ScopeEnd::Fails(found) => Some(Finding::new(Code::FailedSchedule, &found.flaw.text)),
+            ScopeEnd::Incomplete(reason) => Some(Finding::new(Code::IncompleteSweep, reason)),
+        };
+        decide(&finding, None, VerdictPolicy::default())
     }
 
     /// Returns the number of schedules, if all of them hold.

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use splitbrain_core::base::{NodeName, Offset, Span, SystemError, Time};
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::fault::ClockFault;
+use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Event, EventHeader, Interest, Measure, NodeEvent, Observer, ServerActivity};
 use splitbrain_core::wire::ServerRole;
 use splitbrain_orchestrator::Interruption;
@@ -25,7 +26,8 @@ use crate::action::{
     ServerAction,
 };
 use crate::plan::Plan;
-use crate::run::finding::{FirstFailure, ScheduleFailure};
+use crate::run::failure::{FirstFailure, ScheduleFailure};
+use crate::run::gaps::is_lack_of_evidence;
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::server_invariant::ServerInvariant;
 use crate::run::{ServersUnderTest, drive_schedule, run_watched_schedule};
@@ -198,6 +200,25 @@ pub(super) enum Epilogue {
     Nothing,
 }
 
+/// What the checks of some schedules without a failure have shown.
+#[derive(Default)]
+pub(super) struct ScheduleChecks {
+    /// The checks of the schedules in which one of the servers had something to judge, if there were any.
+    pub counts: Option<CheckCounts>,
+    /// Why one of the schedules is undecided.
+    pub doubt: Option<Finding>,
+}
+
+impl ScheduleChecks {
+    /// Adds other schedules. The sum does not depend on their order.
+    pub fn add(&mut self, other: Self) {
+        if let Some(counts) = other.counts {
+            self.counts.get_or_insert_default().add(&counts);
+        }
+        self.doubt = self.doubt.take().into_iter().chain(other.doubt).min();
+    }
+}
+
 /// The script of a run that has failed, and its failure.
 pub(super) type FailedScript = (Box<Plan>, ScheduleFailure);
 
@@ -206,14 +227,14 @@ impl ScopeSubject<'_> {
         self.servers.protocol.consistency == Consistency::Consensus
     }
 
-    /// Executes a schedule, with the invariants. Returns its checks, if one of the servers had something to judge.
+    /// Executes a schedule, with the invariants. Returns what its checks have shown, unless it fails.
     pub(super) fn judge(
         &self,
         scope: Scope,
         path: &[Transition],
         epilogue: Epilogue,
-    ) -> Result<Option<CheckCounts>, FailedScript> {
-        let mut checks = None;
+    ) -> Result<ScheduleChecks, FailedScript> {
+        let mut checks = ScheduleChecks::default();
         let mut driver = |run: &mut LiveRun| {
             run.announce([&Action::VerifyAll])?;
             let mut writer = ScopeWriter::begin(run, self, scope)?;
@@ -226,7 +247,8 @@ impl ScopeSubject<'_> {
                 Epilogue::Verify => {
                     (self.at_end)(writer.run);
                     writer.end()?;
-                    checks = (run.runner.judgments() > 0).then(|| run.runner.checks().clone());
+                    checks.counts = (run.runner.judgments() > 0).then(|| run.runner.checks().clone());
+                    checks.doubt = run.doubts().find(|gap| !is_lack_of_evidence(gap)).cloned();
                     Ok(())
                 }
                 Epilogue::Nothing => Err(RunEnd::Abandoned),

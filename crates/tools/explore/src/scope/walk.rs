@@ -11,10 +11,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use splitbrain_core::checks::CheckCounts;
 
 use crate::plan::Plan;
-use crate::run::finding::FailureCause;
+use crate::run::failure::FailureCause;
 use crate::run::tally::NOTHING_JUDGED;
 use crate::scope::model::{GlobalState, LinkSet, ScopeModel};
-use crate::scope::script::{Epilogue, FailedScript, ScopeAction, ScopeSubject, Slot, Transition};
+use crate::scope::script::{Epilogue, FailedScript, ScheduleChecks, ScopeAction, ScopeSubject, Slot, Transition};
 use crate::scope::{Scope, ScopeEnd, ScopeOutcome, ScopeProgress, grouped};
 use crate::shrink::Counterexample;
 
@@ -49,8 +49,11 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> (ScopeOutcome, CheckCounts) {
         result?;
         let needs_evidence = search.subject.servers.switches.checks_servers() && search.subject.invariants.is_empty();
         match walk.checks.into_inner().expect("no thread panics with it") {
-            None if needs_evidence => Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())),
-            checks => Ok(checks.unwrap_or_default()),
+            ScheduleChecks { counts: None, .. } if needs_evidence => Err(Halt::Incomplete(NOTHING_JUDGED.to_owned())),
+            ScheduleChecks { doubt: Some(doubt), .. } => {
+                Err(Halt::Incomplete(format!("a schedule could not be decided: {doubt}")))
+            }
+            ScheduleChecks { counts, doubt: None } => Ok(counts.unwrap_or_default()),
         }
     });
     let checks = result.as_ref().ok().cloned().unwrap_or_default();
@@ -103,8 +106,7 @@ struct Walk<'w> {
     /// Whether the path has a combination that no collected schedule has.
     has_unchecked_state: bool,
     batch: Vec<(Vec<Transition>, Epilogue)>,
-    /// The checks of the schedules in which one of the servers had something to judge, if there were any.
-    checks: Mutex<Option<CheckCounts>>,
+    checks: Mutex<ScheduleChecks>,
     progress: ScopeProgress,
 }
 
@@ -349,9 +351,7 @@ impl Walk<'_> {
         let halt_at = |(path, epilogue): &(Vec<Transition>, Epilogue)| match subject.judge(scope, path, *epilogue) {
             Err(failed) => Some(Halt::Failed(failed)),
             Ok(checks) => {
-                if let Some(checks) = checks {
-                    all_checks.lock().expect("no thread panics with it").get_or_insert_default().add(&checks);
-                }
+                all_checks.lock().expect("no thread panics with it").add(checks);
                 // The run may have been ended early, and proves nothing then.
                 subject.interruption.early_end().map(|_| Halt::out_of_time())
             }

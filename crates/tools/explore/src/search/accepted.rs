@@ -10,7 +10,7 @@ use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::printed::on_one_line;
 
 use crate::run::ScheduleOutcome;
-use crate::run::finding::ScheduleFailure;
+use crate::run::failure::ScheduleFailure;
 
 const ID_DIGITS: usize = 8;
 const MAX_MESSAGES: usize = 20;
@@ -42,7 +42,7 @@ struct AcceptedMessage {
 /// Gives the failure of a program's schedule its ID, or sets the failure aside if it is accepted.
 pub(super) fn identify(outcome: &mut ScheduleOutcome, accepted: &[AcceptedFailure]) {
     let Some(failure) = &outcome.failure else { return };
-    if !failure.cause.is_finding() {
+    if !failure.cause.blames_servers() {
         return;
     }
     if accepted.iter().any(|known| known.covers(failure)) {

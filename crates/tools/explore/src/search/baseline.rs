@@ -7,7 +7,7 @@
 use splitbrain_core::finding::{Finding, GapKind};
 
 use crate::run::ScheduleOutcome;
-use crate::run::gaps::SearchGap;
+use crate::run::gaps::{SearchGap, can_follow_from_faults, is_lack_of_evidence};
 use crate::shrink::Counterexample;
 
 /// A small workload may lack evidence by chance, so a search gives up only if this many seeds do.
@@ -27,8 +27,9 @@ impl Baseline {
     /// Adds gaps of the run with this seed. One that is undecided prevents the search.
     pub(super) fn with_gaps(self, gaps: Vec<Finding>, seed: u64) -> Self {
         let Self::Searchable(mut all) = self else { return self };
+        let prevents_search = gaps.iter().any(Finding::is_undecided);
         all.extend(gaps.into_iter().map(SearchGap::from));
-        if all.iter().any(|it| it.gap.is_undecided()) {
+        if prevents_search {
             return Self::Undecided(all.into_iter().map(|gap| gap.of_seed(seed)).collect());
         }
         Self::Searchable(all)
@@ -40,9 +41,10 @@ impl Baseline {
         for seed in (0..SEEDS_WITHOUT_EVIDENCE).map(|offset| own_seed.wrapping_add(offset)) {
             let outcome = run(seed);
             let lack = lack_of_evidence(&outcome);
-            let ScheduleOutcome { plan, failure, uses_wall_clock, load, mut gaps, .. } = outcome;
+            let ScheduleOutcome { plan, failure, uses_wall_clock, load, gaps, .. } = outcome;
+            let misses = gaps.iter().filter_map(miss_without_faults).collect();
             // A program may create a file only if it is missing, and so only in this run.
-            gaps.retain(|it| it.gap.kind == GapKind::InheritedFiles);
+            let gaps: Vec<_> = gaps.into_iter().filter(|it| it.gap.kind == GapKind::InheritedFiles).collect();
             if let Some(failure) = failure {
                 return Self::Failed(
                     Box::new(Counterexample { seed, plan, failure, uses_wall_clock }),
@@ -50,7 +52,7 @@ impl Baseline {
                 );
             }
             if lack.is_empty() {
-                return Self::Searchable([load.warnings, gaps].concat());
+                return Self::Searchable([misses, load.warnings, gaps].concat());
             }
             first_lack.get_or_insert_with(|| lack.into_iter().map(|gap| gap.of_seed(seed)).collect());
         }
@@ -58,12 +60,22 @@ impl Baseline {
     }
 }
 
+/// Returns the gap of the search if a line of the user has missed. Only here, no fault of the search can be the cause.
+/// The search still runs, because it may find a failure.
+fn miss_without_faults(one: &SearchGap) -> Option<SearchGap> {
+    if one.command.is_none() || !one.gap.is_undecided() || !can_follow_from_faults(&one.gap) {
+        return None;
+    }
+    let mut miss = one.clone();
+    miss.gap.message.insert_str(0, "in the run without faults, ");
+    Some(miss)
+}
+
 /// Returns why a run has no evidence. A script without checks lacks none: a search can still find an unexpected exit.
 fn lack_of_evidence(outcome: &ScheduleOutcome) -> Vec<SearchGap> {
     let mut gaps = Vec::from_iter(outcome.load.broken.clone());
     if outcome.tally.unjudged > 0 && outcome.is_undecided {
-        let is_cause = |it: &&SearchGap| it.gap.kind == GapKind::NoEvidence && it.gap.is_undecided();
-        gaps.extend(outcome.gaps.iter().filter(is_cause).cloned());
+        gaps.extend(outcome.gaps.iter().filter(|it| is_lack_of_evidence(&it.gap)).cloned());
     }
     gaps
 }

@@ -15,7 +15,7 @@ use splitbrain_process::Processes;
 use crate::error::SearchSetupError;
 use crate::nemesis::machines::draw_schedule;
 use crate::nemesis::program::ProgramSchedule;
-use crate::run::finding::FailureCause;
+use crate::run::failure::FailureCause;
 use crate::run::gaps::SearchGap;
 use crate::run::tally::Tally;
 use crate::run::{ScheduleOutcome, ServersUnderTest, run_schedule};
@@ -232,7 +232,7 @@ impl Campaign<'_> {
                         identify(&mut outcome, &search.accepted);
                         outcome
                     };
-                    outcome.gaps.extend_from_slice(common_gaps);
+                    outcome.gaps.splice(..0, common_gaps.iter().cloned());
                     outcome
                 })
             }

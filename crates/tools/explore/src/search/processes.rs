@@ -16,7 +16,7 @@ use splitbrain_process::Processes;
 
 use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
-use crate::run::finding::{FailureCause, ScheduleFailure};
+use crate::run::failure::{FailureCause, ScheduleFailure};
 use crate::run::gaps::SearchGap;
 use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
 use crate::shrink::Counterexample;
@@ -154,7 +154,7 @@ impl ProgramRunner {
         let is_in_home = |path: &PathBuf| home.as_ref().is_some_and(|home| path.starts_with(home));
         let option = if files.iter().any(is_in_home) { "`user=NAME` for a private $HOME" } else { "`folder={copy}`" };
         let message = format!(
-            "a run changed {names}{more}, which later runs inherit, so a schedule may pass or fail for that reason; \
+            "a run changed {names}{more}, which later runs inherit, so a seed may not repeat on its own; \
              keep files in {{data}} or $SPLITBRAIN_DATA, or add {option} to `run`"
         );
         Some(Finding::new(Code::InheritedFiles, message))

@@ -4,7 +4,6 @@ use std::sync::OnceLock;
 
 use splitbrain_commands::{InterceptFault, Statement};
 use splitbrain_core::base::log_target::SEARCH;
-use splitbrain_core::finding::GapKind;
 
 use crate::action::Action;
 use crate::episodes::calibration::Calibration;
@@ -16,8 +15,8 @@ use crate::nemesis::program::ProgramSchedule;
 use crate::plan::PlanLine;
 use crate::plan::windows::WindowKind;
 use crate::run::ScheduleOutcome;
-use crate::run::finding::FailureCause;
-use crate::run::gaps::SearchGap;
+use crate::run::failure::FailureCause;
+use crate::run::gaps::{gaps_of_both_runs, is_lack_of_evidence};
 use crate::search::accepted::AcceptedFailure;
 use crate::search::baseline::Baseline;
 use crate::search::processes::ProgramRunner;
@@ -236,22 +235,12 @@ fn joined(mut first: ScheduleOutcome, mut second: ScheduleOutcome) -> ScheduleOu
     if second.steps == 0 && second.failure.is_none() {
         return first;
     }
-    let of_first = first.gaps.iter().filter(|gap| is_gap_of_seed(gap, &second.gaps));
-    let of_second = second.gaps.iter().filter(|gap| is_gap_of_seed(gap, &first.gaps));
-    second.gaps = of_first.chain(of_second).cloned().collect();
+    let has_lack = |run: &ScheduleOutcome| run.gaps.iter().any(|it| is_lack_of_evidence(&it.gap));
+    let lacks_evidence = has_lack(&first) && has_lack(&second);
+    second.gaps = gaps_of_both_runs(&first.gaps, &second.gaps);
+    second.gaps.retain(|it| lacks_evidence || !is_lack_of_evidence(&it.gap));
     second.tally.add_run(&first.tally);
     second.states.append(&mut first.states);
     second.steps += first.steps;
     second
-}
-
-/// Returns whether a gap of one run remains, given those of the seed's other run.
-fn is_gap_of_seed(one: &SearchGap, others: &[SearchGap]) -> bool {
-    match one.gap.kind {
-        GapKind::NoEvidence | GapKind::NoEffect if one.gap.is_undecided() => {
-            others.iter().any(|other| other.gap.kind == one.gap.kind && other.gap.is_undecided())
-        }
-        GapKind::NoEvidence | GapKind::NoEffect => others.iter().any(|other| other.is_like(one)),
-        _ => true,
-    }
 }

@@ -113,6 +113,20 @@ pub enum UndecidedSearch {
     NoEvidenceWithoutFaults,
 }
 
+impl UndecidedSearch {
+    /// Returns the reason as a finding, unless it only sums up the gaps.
+    fn finding(self) -> Option<Finding> {
+        let code = match self {
+            Self::NoSchedule => Code::NoSchedule,
+            Self::NothingJudged | Self::NoEvidenceWithoutFaults => Code::NothingToCheck,
+            Self::AllAccepted => Code::AllAccepted,
+            Self::UnfinishedSweep => Code::IncompleteSweep,
+            Self::Gaps => return None,
+        };
+        Some(Finding::new(code, self.to_string()))
+    }
+}
+
 /// A [`Counterexample`] as the JSON report has it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportedSchedule {
@@ -201,7 +215,7 @@ pub struct SearchedPart {
 
 /// The digest of the first three schedules of each protocol. Computing it takes longer than a short search, so only a
 /// test does that.
-const SCHEDULES_DIGEST: &str = "2dd5cac4";
+const SCHEDULES_DIGEST: &str = "c0d6b8eb";
 
 impl SearchedPart {
     /// Returns the digest of a script. Comments and layout do not change it.
@@ -276,7 +290,7 @@ impl SearchReport {
                 counted(untested, "call"),
                 if untested == 1 { "its" } else { "their" }
             );
-            gaps.push(SearchGap { schedules: 0, ..Finding::new(Code::WeakSearch, message).into() });
+            gaps.push(SearchGap::of_all_schedules(Finding::new(Code::CallsNotSwept, message)));
         }
         if let Some(call) = tally.calls.first_untested_late_write()
             && self.shard.is_none()
@@ -286,20 +300,17 @@ impl SearchReport {
                 "`{call}` follows a fault, but comes only after the fault period, so it gets no fault; add a `wait` \
                  before `nemesis end` that outlasts the recovery"
             );
-            gaps.push(SearchGap { schedules: 0, ..Finding::new(Code::WeakSearch, message).into() });
+            gaps.push(SearchGap::of_all_schedules(Finding::new(Code::CallsNotSwept, message)));
         }
-        gaps.extend(
-            self.accepted.iter().filter_map(AcceptedFailure::gap).map(|gap| SearchGap { schedules: 0, ..gap.into() }),
-        );
+        gaps.extend(self.accepted.iter().filter_map(AcceptedFailure::gap).map(SearchGap::of_all_schedules));
         let accepted: u64 = self.accepted.iter().map(|failure| failure.seeds.len() as u64).sum();
-        let verdict = decide(gaps.iter().map(|it| &it.gap), None, VerdictPolicy::default());
         let undecided = match self.schedules {
             _ if !self.found.is_empty() => None,
             0 => Some(UndecidedSearch::NoSchedule),
             schedules if accepted >= schedules && tally.unjudged == schedules => Some(UndecidedSearch::AllAccepted),
             schedules if tally.unjudged == schedules => Some(UndecidedSearch::NothingJudged),
             schedules if !tally.calls.is_empty() && schedules < self.seeds() => Some(UndecidedSearch::UnfinishedSweep),
-            _ if verdict == Verdict::Undecided => Some(UndecidedSearch::Gaps),
+            _ if gaps.iter().any(|it| it.gap.is_undecided()) => Some(UndecidedSearch::Gaps),
             _ => None,
         };
         let tried = if self.found.len() < self.findings { Some(tally) } else { None };
@@ -309,12 +320,10 @@ impl SearchReport {
     /// Returns the verdict, if warnings are allowed.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        let is_judged = self.tried.as_ref().is_some_and(|tally| tally.unjudged < self.schedules);
-        match self.undecided {
-            _ if !self.found.is_empty() || !self.found_later.is_empty() => Verdict::Failed,
-            None if is_judged => Verdict::Passed,
-            None | Some(_) => Verdict::Undecided,
-        }
+        let failures = self.found.iter().chain(&self.found_later);
+        let mut findings: Vec<_> = failures.map(|it| Finding::new(Code::FailedSchedule, &it.text)).collect();
+        findings.extend(self.undecided.and_then(UndecidedSearch::finding));
+        decide(findings.iter().chain(self.gaps.iter().map(|it| &it.gap)), None, VerdictPolicy::default())
     }
 
     /// Returns what the search rests on, if it has passed: `8 seeds, 16 checks held; load: …`.
@@ -549,10 +558,10 @@ mod tests {
             findings,
             runner: &|_| {
                 Box::new(|seed| {
-                    let finding = ScheduleFailure::new(FailureCause::Check, "odd", format!("{seed} is odd"));
+                    let failure = ScheduleFailure::new(FailureCause::Check, "odd", format!("{seed} is odd"));
                     let states = [0, 1, 2].map(|part| u32::try_from(seed * part / 3).unwrap()).into();
                     ScheduleOutcome {
-                        failure: failing.contains(&seed).then_some(finding),
+                        failure: failing.contains(&seed).then_some(failure),
                         states,
                         ..ScheduleOutcome::default()
                     }

@@ -21,7 +21,7 @@ use crate::search::processes::ProgramRunner;
 use crate::search::program::ProgramSearch;
 use crate::search::sweep_trial::{SweepSetting, SweptSchedule, execute};
 use crate::sweep::catalog::{CallGroup, Parties, split_after_period};
-use crate::sweep::rounds::{has_rounds, pack};
+use crate::sweep::rounds::{RoundSupport, pack};
 use crate::sweep::run::RoundCalls;
 use crate::sweep::schedules::{MAX_TRIED_REQUESTS, SweepRound, SweepStage};
 
@@ -43,6 +43,8 @@ pub struct SweepOverview {
     pub schedules: u64,
     /// How many rounds they have together. `None` if the script has no rounds.
     pub rounds: Option<u64>,
+    /// Whether it has none only because a check lacks the number of the round.
+    pub has_check_without_round: bool,
     /// The real time before the fault period.
     pub setup_time: Duration,
     /// The real time of the period and the checks.
@@ -81,7 +83,8 @@ impl<'s> CallSweep<'s> {
         runner: &ProgramRunner,
     ) -> (Self, Baseline) {
         let schedule = &search.schedule;
-        let has_rounds = has_rounds(&schedule.plan);
+        let round_support = RoundSupport::of(&schedule.plan);
+        let has_rounds = round_support == RoundSupport::Full;
         let (mut outcome, seen) = execute(runner, schedule, &vec![Vec::new(); if has_rounds { 2 } else { 1 }]);
         // They are about faults that miss the load, which these cannot.
         outcome.load.warnings.retain(|warning| warning.gap.kind != GapKind::NoEffect);
@@ -100,7 +103,14 @@ impl<'s> CallSweep<'s> {
         let faults: &[&'static InterceptFault] = &search.call_faults;
         let normal = SweepStage { causes: &[], groups: setting.normal.clone(), faults };
         let calls = normal.groups.iter().map(|group| (group.key.to_string(), group.request_count())).collect();
-        let overview = SweepOverview { calls, schedules: 0, rounds: None, setup_time: first.setup_time, round_time };
+        let overview = SweepOverview {
+            calls,
+            schedules: 0,
+            rounds: None,
+            has_check_without_round: round_support == RoundSupport::LoadOnly,
+            setup_time: first.setup_time,
+            round_time,
+        };
         let mut sweep = Self {
             setting,
             normal,

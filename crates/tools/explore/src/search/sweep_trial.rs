@@ -11,7 +11,8 @@ use crate::action::intercept::InterceptAction;
 use crate::nemesis::program::ProgramSchedule;
 use crate::run::ScheduleOutcome;
 use crate::run::call_tally::{CallResult, CallTally, RequestTally};
-use crate::run::finding::ScheduleFailure;
+use crate::run::failure::ScheduleFailure;
+use crate::run::gaps::{can_follow_from_faults, gaps_of_both_runs};
 use crate::search::accepted::{AcceptedFailure, identify};
 use crate::search::processes::ProgramRunner;
 use crate::shrink::Counterexample;
@@ -126,9 +127,8 @@ impl Trial<'_> {
             }
         }
         // A search reports these if all its schedules have them, but here a single round may be the cause.
-        if !seen.iter().all(|calls| calls.has_failed_load) {
-            outcome.gaps.retain(|it| it.gap.is_undecided() || !it.gap.may_follow_from_faults());
-        }
+        let has_always_failed = seen.iter().all(|calls| calls.has_failed_load);
+        outcome.gaps.retain(|it| !can_follow_from_faults(&it.gap) || has_always_failed && !it.gap.is_undecided());
         let alone = suspect.and_then(|round| self.run_alone(&round));
         outcome.failure.take_if(|failure| alone.is_some_and(|alone| alone.is_like(failure)));
         self.find_cause_among_rounds(&mut outcome);
@@ -210,7 +210,7 @@ impl Trial<'_> {
     /// Otherwise the search ends here, and shrinks the finding after it has told the user.
     fn shrink(&self, outcome: &mut ScheduleOutcome) -> bool {
         let is_id_compared = self.setting.wants_several_findings || !self.setting.accepted.is_empty();
-        let Some(failure) = outcome.failure.take_if(|failure| is_id_compared && failure.cause.is_finding()) else {
+        let Some(failure) = outcome.failure.take_if(|failure| is_id_compared && failure.cause.blames_servers()) else {
             return false;
         };
         let found = Counterexample::new(0, outcome.plan.clone(), failure);
@@ -239,7 +239,7 @@ impl Trial<'_> {
         }
         sum.tally.add_run(&run.tally);
         sum.accepted.append(&mut run.accepted);
-        sum.gaps.append(&mut run.gaps);
+        sum.gaps = gaps_of_both_runs(&sum.gaps, &run.gaps);
         sum.states.append(&mut run.states);
         sum.steps += run.steps;
     }

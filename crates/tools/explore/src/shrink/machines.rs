@@ -156,7 +156,7 @@ mod tests {
     use crate::action::ServerAction::{Kill, Pause};
     use crate::action::tests::{between, on, wait_ms};
     use crate::action::{ClusterSetup, total_wait};
-    use crate::run::finding::{FailureCause, ScheduleFailure};
+    use crate::run::failure::{FailureCause, ScheduleFailure};
 
     fn shrunk(actions: &[Action], fails: impl Fn(&Plan) -> bool) -> String {
         let failure = ScheduleFailure::new(FailureCause::Check, "all", String::new());

@@ -16,7 +16,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use crate::plan::Plan;
-use crate::run::finding::{FailureCause, ScheduleFailure};
+use crate::run::failure::{FailureCause, ScheduleFailure};
 
 /// How many shorter plans are tried at most if each run lasts until it reaches a limit.
 const MAX_ATTEMPTS_AT_LIMIT: usize = 30;
@@ -71,7 +71,7 @@ impl<'a> Attempts<'a> {
     /// Returns the failure of the shortest plan, which is the original one unless that plan was tried.
     fn failure_of(self, plan: &Plan) -> ScheduleFailure {
         match self.by_script.take().remove(&plan.to_string()) {
-            Some(Some(finding)) => finding,
+            Some(Some(failure)) => failure,
             Some(None) | None => self.original.clone(),
         }
     }

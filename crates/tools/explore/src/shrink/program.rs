@@ -7,7 +7,7 @@ use crate::action::{Action, SelectedNodes, ServerAction, WorkloadSetup, total_wa
 use crate::nemesis::program::{ProgramSchedule, TAILS};
 use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
 use crate::plan::{Origin, Plan};
-use crate::run::finding::ScheduleFailure;
+use crate::run::failure::ScheduleFailure;
 use crate::shrink::shrinker::{ShrinkableLine, Shrinker};
 use crate::shrink::simplification::single_faults;
 use crate::shrink::stalls::{fewest_stalls, without_incarnations};
@@ -312,7 +312,7 @@ mod tests {
     use crate::action::script_of;
     use crate::action::tests::{between, on, wait_ms};
     use crate::faults::kinds::{FaultKinds, POWER};
-    use crate::run::finding::FailureCause;
+    use crate::run::failure::FailureCause;
     use crate::run::live::parse_schedule;
 
     fn completed(schedule: &ProgramSchedule, faults: &[Action]) -> String {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::nemesis::program::ProgramSchedule;
 use crate::plan::Plan;
-use crate::run::finding::ScheduleFailure;
+use crate::run::failure::ScheduleFailure;
 use crate::shrink::Counterexample;
 
 /// How many times the final script is run.
@@ -88,7 +88,7 @@ mod tests {
     use crate::action::LinkAction::{Cut, Loss, Mend};
     use crate::action::tests::{between, wait_ms};
     use crate::faults::kinds::FaultKinds;
-    use crate::run::finding::FailureCause;
+    use crate::run::failure::FailureCause;
 
     fn schedule() -> ProgramSchedule {
         ProgramSchedule::of_program("run \"store\"", 3, "echo", FaultKinds::default()).unwrap()

@@ -1,20 +1,45 @@
 //! Packs the faults of a sweep into runs with several rounds, which share one start of the application.
 
-use splitbrain_commands::ROUND_PLACEHOLDER;
+use splitbrain_commands::{ROUND_PLACEHOLDER, Statement};
+use splitbrain_script::Claim;
 
 use crate::action::intercept::InterceptAction;
-use crate::plan::Plan;
+use crate::plan::{Plan, is_check, is_exec};
 use crate::sweep::catalog::CallGroup;
 use crate::sweep::schedules::SweepRound;
 
 /// More rounds would save little, and leave fewer runs to share among CPUs and machines.
 const MAX_ROUNDS: usize = 20;
 
-/// Returns whether the load of a plan uses the number of its round, and so can be repeated.
-pub fn has_rounds(plan: &Plan) -> bool {
-    let slots = &plan.windows[0].slots;
-    let period = &plan.lines[slots[0].position..slots[slots.len() - 1].position];
-    period.iter().any(|line| line.to_string().contains(ROUND_PLACEHOLDER))
+/// Whether the faults of a sweep can share a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RoundSupport {
+    /// The load does not use the number of its round.
+    None,
+    /// The load does, but the checks may examine only the data of the first round.
+    LoadOnly,
+    /// The load and the checks use the number.
+    Full,
+}
+
+impl RoundSupport {
+    /// Only commands of `exec` can have the number. A check must have one, and none of them may lack the number.
+    pub(crate) fn of(plan: &Plan) -> Self {
+        let slots = &plan.windows[0].slots;
+        let period = slots[0].position..slots[slots.len() - 1].position;
+        if !plan.lines[period.clone()].iter().any(|line| line.to_string().contains(ROUND_PLACEHOLDER)) {
+            return Self::None;
+        }
+        let lines = plan.lines.iter().enumerate().skip(period.start);
+        let checks = lines.filter_map(|(index, line)| line.statement().filter(|it| is_check(it, index < period.end)));
+        let commands: Vec<_> = checks.filter(|it| runs_command(it)).map(Statement::canonical).collect();
+        let is_examined = !commands.is_empty() && commands.iter().all(|text| text.contains(ROUND_PLACEHOLDER));
+        if is_examined { Self::Full } else { Self::LoadOnly }
+    }
+}
+
+fn runs_command(statement: &Statement) -> bool {
+    statement.and_nested().any(|it| is_exec(it) || matches!(it.action.facts().claim, Some(Claim::Exec { .. })))
 }
 
 /// Returns the rounds of each run, in about the order of the schedules. `first` and `second` are the calls of two

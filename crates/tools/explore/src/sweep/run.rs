@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use splitbrain_commands::ServiceGoal;
-use splitbrain_core::base::{Draw, Rng, Span, Verdict};
+use splitbrain_core::base::{Draw, Rng, Span};
 use splitbrain_orchestrator::SeenCall;
 
 use crate::action::Action;
@@ -101,7 +101,7 @@ fn perform_rounds(
             time: begin.elapsed(),
         });
         end?;
-        if run.runner.verdict() != Verdict::Passed {
+        if run.doubts().next().is_some() {
             break;
         }
     }

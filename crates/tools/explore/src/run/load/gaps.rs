@@ -22,7 +22,8 @@ const TOO_SHORT: &str = "without faults, no load works with a server during most
 const NOT_READ_BACK: &str = "this load was over before the faults, and nothing read its data back after them; keep it \
                              running with `async` and `await` it after the faults, or read the data after them";
 const BEGAN_LATE: &str = "this load began only after the faults, and no other ran during them; start it before them";
-const ALL_FAILED: &str = "this load never succeeded, so later checks may have had nothing to examine; let it retry, or choose milder --faults";
+const ALL_FAILED: &str =
+    "this load never succeeded, so only its failures were tested; let it retry, or choose milder --faults";
 const NO_REQUESTS: &str = "no load ran during the faults, so network faults met no request; keep the load running with \
                            `async` or a longer workload, or test only recovery with --faults power or stops";
 
@@ -44,20 +45,23 @@ impl LoadObserver {
         let is_idle = !notes.load().any(|line| notes.has_met_faults(line));
         let mut gaps = Vec::new();
         for line in notes.load() {
+            if line.has_only_failures() && line.kind != Some(LoadKind::Workload) {
+                gaps.push(line.gap(Finding::new(Code::LoadAlwaysFails, ALL_FAILED)));
+                continue;
+            }
             let problem = match line.phase {
-                _ if line.has_only_failures() && line.kind != Some(LoadKind::Workload) => ALL_FAILED,
                 _ if notes.has_met_faults(line) => continue,
                 RunPhase::BeforeWindows if line.is_awaited_late => ENDED_EARLY,
                 RunPhase::InWindow if is_idle => ENDED_EARLY,
                 RunPhase::AfterWindow if is_idle && line.is_async() => BEGAN_LATE,
                 RunPhase::BeforeWindows | RunPhase::InWindow | RunPhase::AfterWindow => continue,
             };
-            gaps.push(line.gap(Finding::new(Code::WeakLoad, problem)));
+            gaps.push(line.gap(Finding::new(Code::LoadMissesFaults, problem)));
         }
         let has_workload = notes.load().any(|line| line.kind == Some(LoadKind::Workload));
         let has_fallen_silent = !notes.has_message_in_window && notes.load().any(|line| line.has_sent_message);
         if is_idle && has_network_faults && (has_workload || has_fallen_silent) {
-            gaps.push(Finding::new(Code::WeakLoad, NO_REQUESTS).into());
+            gaps.push(Finding::new(Code::LoadMissesFaults, NO_REQUESTS).into());
         }
         gaps
     }
@@ -77,7 +81,7 @@ impl LoadObserver {
             && !has_assertions
             && let Some(line) = notes.load_that_was_over()
         {
-            warnings.push(line.gap(Finding::new(Code::WeakLoad, NOT_READ_BACK)));
+            warnings.push(line.gap(Finding::new(Code::LoadNotReadBack, NOT_READ_BACK)));
         }
         LoadGaps { broken: notes.gap_of_broken_load(), warnings }
     }

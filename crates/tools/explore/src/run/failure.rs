@@ -1,4 +1,7 @@
-//! The finding of a run: the one form in which searches and shrinkers pass on what has gone wrong.
+//! The failure of a schedule: the one form in which searches and shrinkers pass on what has gone wrong.
+//!
+//! Users keep kinds and IDs. So these consist of codes, operands, numbers and the output of programs, and rewording one
+//! of our messages changes none.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -7,17 +10,9 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use splitbrain_commands::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure, ScriptOutcome};
 use splitbrain_core::base::{Time, Verdict};
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::run::headline::{HeadlineRecorder, headline_of_death};
-
-// These kinds are frozen: users keep them in file names and JSON reports.
-
-/// The kind of a failure if a server in memory panics.
-pub const KIND_PANIC: &str = "a server panics";
-/// The kind of a failure if a server dies though the script did not end it, or breaks the node protocol.
-pub const KIND_NODE_FAULT: &str = "a server fails";
-/// The kind of a failure if a run reaches a limit instead of its end.
-pub const KIND_LIMIT_REACHED: &str = "the run has no end";
 
 /// What is wrong with a run, whether a check, an invariant or the end of a server has shown it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,6 +27,8 @@ pub struct ScheduleFailure {
     pub is_debuggable: bool,
     /// What tells it from others of its kind, and what else may explain it.
     pub details: Box<FailureDetails>,
+    /// What its exact ID covers besides its ID.
+    pub values: String,
     /// In a sweep, the calls whose faults lead to it.
     pub calls: BTreeSet<String>,
 }
@@ -65,7 +62,7 @@ pub enum FailureCause {
 impl FailureCause {
     /// Returns whether the failure says something about the servers.
     #[must_use]
-    pub fn is_finding(self) -> bool {
+    pub fn blames_servers(self) -> bool {
         !matches!(self, Self::InvalidScript | Self::Environment)
     }
 }
@@ -78,6 +75,7 @@ impl ScheduleFailure {
             text,
             is_debuggable: false,
             details: Box::default(),
+            values: String::new(),
             calls: BTreeSet::new(),
         }
     }
@@ -125,14 +123,14 @@ impl ScheduleFailure {
     /// Returns an ID that also covers the numbers in the complaint. Users keep it too.
     #[must_use]
     pub fn exact_id(&self) -> String {
-        short_hash(&[&self.id(), &self.details.verbatim])
+        short_hash(&[&self.id(), &self.values])
     }
 
     /// Returns whether an ID, exact or not, covers it at any call.
     #[must_use]
     pub fn has_symptom(&self, id: &str) -> bool {
         let symptom = self.symptom_id();
-        id == symptom || id == short_hash(&[&symptom, &self.details.verbatim])
+        id == symptom || id == short_hash(&[&symptom, &self.values])
     }
 
     pub(super) fn invalid_script(text: String) -> Self {
@@ -162,10 +160,12 @@ impl ScheduleFailure {
             text += &format!("\n  {line}");
         }
         let mut details = Box::new(failed.details.clone());
-        if details.verbatim.is_empty() && failed.program.is_none() {
+        let mut values = details.verbatim.clone();
+        if values.is_empty() && failed.program.is_none() {
+            values = values_of(&failed.finding);
             details.verbatim.clone_from(&failed.finding.message);
         }
-        Self { details, ..Self::new(cause, &failed.finding.identifier(), text) }
+        Self { details, values, ..Self::new(cause, &failed.finding.identifier(), text) }
     }
 
     /// Returns why a run did not pass: what stopped it, or else its first failed check.
@@ -174,7 +174,7 @@ impl ScheduleFailure {
         match outcome.verdict {
             Verdict::Failed => Some(Self::of_check(outcome.failures.first()?, recorder)),
             Verdict::NodeFault => {
-                let mut failure = stopped(FailureCause::NodeFault, KIND_NODE_FAULT)?;
+                let mut failure = stopped(FailureCause::NodeFault, Code::NodeFault.name())?;
                 if let Some(headline) = headline_of_death(outcome) {
                     failure.text = format!("{headline}\n{}", failure.text);
                     failure.details.identity = FailureIdentity::of_log(&outcome.stop_log);
@@ -182,12 +182,20 @@ impl ScheduleFailure {
                 Some(failure)
             }
             // `stopped` is empty if no limit was reached, but a check could not decide. The gaps say why.
-            Verdict::Undecided => stopped(FailureCause::Limit, KIND_LIMIT_REACHED),
+            Verdict::Undecided => stopped(FailureCause::Limit, Code::LimitReached.name()),
             Verdict::Mistake => stopped(FailureCause::InvalidScript, outcome.verdict.name()),
             Verdict::Environment => stopped(FailureCause::Environment, outcome.verdict.name()),
             Verdict::Passed | Verdict::Interrupted => None,
         }
     }
+}
+
+/// Returns the operands of a finding and the numbers in its message, in an order that does not depend on the wording.
+fn values_of(finding: &Finding) -> String {
+    let mut numbers: Vec<_> = finding.message.split(|it: char| !it.is_ascii_digit()).collect();
+    numbers.retain(|number| !number.is_empty());
+    numbers.sort_unstable();
+    format!("{}\n{}", finding.signature(), numbers.join(" "))
 }
 
 fn short_hash(parts: &[&str]) -> String {
@@ -210,9 +218,39 @@ impl FirstFailure {
         self.0.borrow().as_ref().map(|(_, at)| *at)
     }
 
+    /// Returns the failure of an invariant as a finding of its run, if one was found.
+    #[must_use]
+    pub fn finding(&self) -> Option<Finding> {
+        let first = self.0.borrow();
+        let (failure, _) = first.as_ref()?;
+        Some(Finding::new(Code::BrokenInvariant, &failure.text).about(&failure.kind))
+    }
+
     /// Takes the failure out, if one was found.
     #[must_use]
     pub fn take(&self) -> Option<ScheduleFailure> {
         self.0.take().map(|(failure, _)| failure)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failure(message: &str) -> ScheduleFailure {
+        let finding = Finding::new(Code::Unexpected, message).about("get c1 x == 1");
+        ScheduleFailure::of_check(&ScriptFailure { finding, ..ScriptFailure::default() }, None)
+    }
+
+    #[test]
+    fn no_id_depends_on_the_words_of_a_message() {
+        let ids = |message| (failure(message).kind, failure(message).id(), failure(message).exact_id());
+        assert_eq!(ids("expected 1, found 2"), ids("2 was read instead of 1"));
+    }
+
+    #[test]
+    fn only_the_exact_id_depends_on_the_numbers_of_a_message() {
+        assert_eq!(failure("found 2").id(), failure("found 3").id());
+        assert_ne!(failure("found 2").exact_id(), failure("found 3").exact_id());
     }
 }
