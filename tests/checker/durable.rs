@@ -47,6 +47,11 @@ fn the_reads_wait_for_the_end_of_the_script() {
 }
 
 #[test]
+fn the_default_store_may_stamp_its_responses() {
+    assert_verdict("cluster servers=1\nworkload durable time=2s\n", 0, "durable: valid");
+}
+
+#[test]
 fn a_second_workload_has_keys_of_its_own() {
     assert_verdict(
         "protocol raft\ncluster servers=1\nworkload durable time=2s\nworkload durable time=2s\n",

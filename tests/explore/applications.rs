@@ -189,7 +189,7 @@ fn a_restart_policy_hides_no_crash_and_no_crash_loop() {
         ("always", "exit 1", 1, "crash loop"),
         ("always", "exit 0", 1, "crash loop"),
         ("always", "sleep 40", 0, ""),
-        ("always", "kill -SEGV $$", 1, "exited unexpectedly"),
+        ("always", "kill -SEGV $$", 1, "crashed with SIGSEGV"),
         ("on-failure", "sleep 40; exit 1", 1, "crash loop"),
         ("on-failure", "exit 0", 1, "exited unexpectedly"),
         ("on-failure", "mkdir {data}/a && exit 1; sleep 999", 0, "failed without a fault"),

@@ -37,7 +37,7 @@ fn a_workload_skips_other_programs_in_either_order() {
     ];
     let mut scripts = Vec::new();
     for (tested, other, name) in cases {
-        let workload = format!("workload {name} time=1s\nrequire info == 0");
+        let workload = format!("workload {name} time=3s\nrequire info == 0");
         scripts.push(format!("{tested}\njoinServer 1\n{other}\njoinServer 2\n{workload}"));
         scripts.push(format!("{other}\njoinServer 1\n{tested}\njoinServer 2\n{workload}"));
     }

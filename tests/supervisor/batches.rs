@@ -41,7 +41,7 @@ fn batches_of_timers_change_no_event_and_no_log() {
 
 fn assert_same_without_batches(directory: &Project, script: &str, seeds: usize) {
     // There are no batches while a `when` is pending.
-    let unbatched = script.replace("wait 0ms", "when s1 dies: heal");
+    let unbatched = script.replace("wait 0ms", "may when s1 dies: heal");
     for seed in (1..=seeds).step_by(one_of(seeds)) {
         let (expected, none) = run(directory.path(), seed, &unbatched);
         let (events, saved) = run(directory.path(), seed, script);

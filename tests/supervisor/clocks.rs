@@ -59,7 +59,7 @@ fn the_date_does_not_go_back_before_the_boot_in_1970() {
     let commands = format!("{}ASK\nclock n0 jump +5s\nASK\n", "clock n0 jump -1000000s\n".repeat(33));
     let transcript = replayed_transcript("date 1971-01-01\n", &commands);
     assert!(transcript.contains("date 1000.0, uptime 0.0") && transcript.contains("date 1005.0, "), "{transcript}");
-    assert_eq!(transcript.matches("! `clock`").count(), 1, "{transcript}");
+    assert_eq!(transcript.matches("! clock-").count(), 1, "{transcript}");
 }
 
 #[needs(cc, ptrace)]

@@ -51,7 +51,7 @@ fn a_failure_names_the_script_and_the_options_that_repeat_it() {
 fn there_is_no_line_without_a_failure_or_without_a_supervised_program() {
     let cases = [
         ("-v", START),
-        ("--deny-warnings", &format!("{START}resume s1")),
+        ("--deny-warnings", &format!("{START}async a = exec s1 \"true\"")),
         ("", "cluster servers=1 clients=1\nexpect get c1 a == 1"),
         ("", "run \"./missing\" network=ip\ncluster servers=1"),
         ("", "run \"./missing\"\nnodes 1"),

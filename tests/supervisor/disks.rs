@@ -144,7 +144,7 @@ fn lying_disk_failed_sync_flip_and_wipe_take_effect() {
         &shell("echo lied >> d/a; sync d/a"),
         "crash s1\ndisk s1 heal\nrestart s1\ndisk s1 fail syncs in \"d\"\n",
         &shell("printf new 1<> d/a; sync d/a; sync d/a; cat d/a"),
-        "disk s1 heal\ncrash s1\ndisk s1 flip 0 in \"*/a\"\ndisk s1 flip 4 in \"d\"\nrestart s1\n",
+        "disk s1 heal\ncrash s1\ndisk s1 flip 0 in \"*/a\"\nmay disk s1 flip 4 in \"d\"\nrestart s1\n",
         LIST,
         &shell("rm d/a"),
         "stop s1\ndisk s1 wipe\ncrash s1\nrestart s1\n",

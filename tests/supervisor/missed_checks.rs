@@ -195,7 +195,7 @@ fn equal_outputs_are_whole_responses() {
             ("all: sleep 0.$1; echo a\nexpect outputs equal within 1s", 0),
             ("all: echo a; sleep $1; echo b\nexpect outputs equal", 0),
             ("all: echo a\nexpect outputs equal\nall: echo $1", 0),
-            ("all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", 0),
+            ("all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", 5),
             ("all: echo a; (sleep 3; echo $1) &\nexpect outputs equal\nwait 5s", 0),
             ("all: echo a\nexpect outputs equal s1", 1),
             ("all: echo a; sleep 2; echo $1\nexpect outputs equal", 5),
@@ -209,7 +209,7 @@ fn equal_banners_are_no_evidence() {
     let project = shell_project();
     project.write("server.sh", "echo started; while read -r line; do echo \"$line\"; done");
     let start = "run \"sh server.sh\" network=localhost\ncluster servers=2\n";
-    for (lines, code) in sample(2, [("", 1), ("exec s1 \"true\"\nwait 1s\n", 1), ("all: state\n", 0)]) {
+    for (lines, code) in sample(2, [("", 5), ("exec s1 \"true\"\nwait 1s\n", 5), ("all: state\n", 0)]) {
         check(&project, &["--deny-warnings"], &format!("{start}{lines}expect outputs equal\n"), code);
     }
 }
@@ -235,8 +235,8 @@ fn only_output_that_an_action_has_caused_is_evidence() {
     let start = "run \"python3 server.py {name}\" network=ip\ncluster servers=2 clients=1\nwait 500ms\n";
     let send = |node, line, host| format!("exec {node} \"bash -c 'printf {line} > /dev/udp/{host}/7000'\"");
     for (action, code) in [
-        ("exec c1 \"true\"".to_owned(), 1),
-        ("exec s1 \"sleep 1\"".to_owned(), 1),
+        ("exec c1 \"true\"".to_owned(), 5),
+        ("exec s1 \"sleep 1\"".to_owned(), 5),
         (send("c1", "shared", "s1"), 0),
         (send("s1", "shared", "127.0.0.1"), 0),
         (send("all", "own", "127.0.0.1"), 0),
@@ -252,7 +252,7 @@ fn a_late_banner_is_no_evidence() {
     project.write("server.sh", "sleep 1; echo started; exec sleep 99");
     let start = "run \"sh server.sh\" network=ip\ncluster servers=2\n";
     for action in sample(3, ["exec s1 \"true\"", "exec all \"true\"", "pause s1\nwait 1ms\nresume s1"]) {
-        let output = check(&project, &[], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), 0);
+        let output = check(&project, &[], &format!("{start}{action}\nwait 2s\nexpect outputs equal\n"), 5);
         assert!(output.contains("only what the servers printed when they started"), "{action}: {output}");
     }
 }
@@ -269,7 +269,7 @@ fn a_command_that_never_ran_is_no_expected_failure() {
         2,
         &[("! exec s1 \"sh fails.sh\"", 0), ("! exec s1 \"sh missing.sh\"", 5), ("! exec s1 \"sh broken.sh\"", 5)],
     );
-    check(&project, &["--deny-warnings"], &format!("{IDLE}kill s1\n! exec s1 \"true\"\n"), 1);
+    check(&project, &[], &format!("{IDLE}kill s1\n! exec s1 \"true\"\n"), 5);
 }
 
 #[needs(ptrace)]
@@ -280,13 +280,12 @@ fn agreement_is_not_ignored_silently() {
 
 #[needs(ptrace)]
 #[test]
-fn doubtful_passes_on_consoles_are_warnings() {
-    let cases =
-        ["all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s", "s1: kill -SEGV $$\nexpect exit s1"];
-    for lines in sample(2, cases) {
-        check_warning(&format!("{SHELLS}{lines}\n"));
+fn doubtful_checks_of_consoles_are_undecided() {
+    let late_output = format!("{SHELLS}all: echo a; (sleep 0.5; echo $1) &\nexpect outputs equal\nwait 5s\n");
+    let silent = "run \"sleep 9\" network=ip\ncluster servers=1\nexpect not output s1 contains PANIC\n";
+    for script in [&late_output, silent] {
+        check(&shell_project(), &[], script, 5);
     }
-    check_warning("run \"sleep 9\" network=ip\ncluster servers=1\nexpect not output s1 contains PANIC\n");
 }
 
 #[test]
@@ -387,11 +386,12 @@ fn check_shutdowns(time: &str) {
     let cases = [
         ("p.sh 0", "stop s1", 0),
         ("p.sh SEGV", "stop s1", 1),
-        ("p.sh BUS", "! stop s1", 0),
+        ("p.sh BUS", "! stop s1", 1),
         ("p.sh SEGV", "stop s1 signal=KILL", 0),
         ("wrap.sh 0", "stop s1", 0),
         ("wrap.sh ABRT", "stop s1", 1),
         ("p.sh FPE", "exec s1 \"sh -c 'kill $(cat \\\"{data}\\\"/pid)'\"\nexpect exit s1 within 60s", 1),
+        ("p.sh 0", "stop s1 signal=SEGV", 0),
         ("p.sh 0", "exec s1 \"sh -c 'kill -SEGV $(cat \\\"{data}\\\"/pid)'\"\nexpect exit s1 within 60s", 0),
     ];
     for (server, end, code) in sample(5, cases) {

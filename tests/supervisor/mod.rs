@@ -61,6 +61,8 @@ mod names;
 mod node_commands;
 mod pauses;
 mod polling;
+#[cfg(has_supervisor)]
+mod process_crashes;
 mod program_exits;
 #[cfg(has_supervisor)]
 mod progress;

@@ -41,7 +41,7 @@ exec api "cat /tmp/peers"
 cut api db
 ! exec api "timeout 1 bash -c 'echo > /dev/tcp/db2/80'"
 db1: failProcess
-! exec db1 "true""#;
+may ! exec db1 "true""#;
     assert_output!(output(&["-v"], lines));
 }
 

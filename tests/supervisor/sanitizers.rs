@@ -88,23 +88,65 @@ fn a_failure_shows_the_head_of_a_report_once_and_no_legend() {
 
 #[needs("gcc with libubsan.a", ptrace)]
 #[test]
-fn a_report_from_any_process_is_a_warning() {
+fn a_report_of_a_server_fails_the_run_once() {
     let project = sanitized("undefined");
-    let with_clients = |options| format!("run \"sleep 1000\" network=ip {options}\ncluster servers=1 clients=1\n");
+    project.write("lockstep.sh", concat!("'", env!("CARGO_BIN_EXE_server"), "'; ./p overflow"));
     let scripts = [
-        "run \"sh -c './p overflow; seq 300000; sleep 9'\" network=ip\ncluster servers=1\nwait 1s\nkill s1".to_owned(),
-        "run \"./p overflow stay\" network=ip\ncluster servers=1\nwait 1s\nkill s1\nrestart s1".to_owned(),
-        format!("{IDLE}expect exec s1 \"sh -c './p overflow; echo a'\" contains a"),
-        format!("{IDLE}exec s1 \"sh -c './p overflow stay &'\"\nwait 1s"),
-        with_clients("read=\"true {key}\" write=\"sh -c './p overflow' {key} {value}\"") + WRITE,
-        with_clients("adapter=\"./p overflow stay\"") + WRITE,
-        "run \"sh node.sh './p overflow'\"\nnodes 1".to_owned(),
+        "run \"sh -c './p overflow; seq 300000; sleep 9'\" network=ip\ncluster servers=1\nwait 1s\nkill s1",
+        "run \"./p overflow stay\" network=ip\ncluster servers=2\nwait 1s\nkill s1\nrestart s1\nwait 1s",
+        "run \"sh node.sh './p overflow'\"\nnodes 1",
+        // This one comes while the server exits, after the last line.
+        "run \"sh lockstep.sh\"\ncluster servers=1",
     ];
-    for script in sample(4, scripts) {
-        let output = check(&project, "", &script, 0, &["warning: "]);
+    for script in scripts {
+        let output = check(&project, "", script, 1, &["runtime error: signed integer overflow"]);
+        assert_eq!([OVERFLOW, "failed: "].map(|part| output.matches(part).count()), [1, 1], "{script}\n{output}");
+    }
+    check(&project, "--time wall", scripts[2], 1, &[OVERFLOW]);
+}
+
+#[needs("gcc with libubsan.a", ptrace)]
+#[test]
+fn a_report_of_a_command_or_a_dependency_is_a_note() {
+    let project = sanitized("undefined");
+    let dependency = "run \"./p overflow stay\" network=ip dependency=yes\ncluster servers=1\nwait 1s\n";
+    let requests = "read=\"true {key}\" write=\"sh -c './p overflow' {key} {value}\"";
+    let scripts = [
+        format!("{IDLE}expect exec s1 \"sh -c './p overflow; echo a'\" contains a"),
+        format!("run \"sleep 1000\" network=ip {requests}\ncluster servers=1 clients=1\n{WRITE}"),
+        dependency.to_owned(),
+    ];
+    for script in scripts {
+        let output = check(&project, "--deny-warnings", &script, 0, &["note: "]);
         assert_eq!(output.matches(OVERFLOW).count(), 1, "{script}\n{output}");
     }
-    check(&project, "--time wall", "run \"sh node.sh './p overflow'\"\nnodes 1", 0, &[OVERFLOW]);
+    let same_in_server = format!("{dependency}run \"./p overflow stay\" network=ip\njoinServer 2\nwait 1s");
+    check(&project, "", &same_in_server, 1, &["failed: s.txt: s2 logged"]);
+}
+
+#[needs("gcc with libubsan.a", ptrace)]
+#[test]
+fn what_an_adapter_or_a_background_job_logs_counts_as_the_servers() {
+    let project = sanitized("undefined");
+    let scripts = [
+        format!("{IDLE}exec s1 \"sh -c './p overflow stay &'\"\nwait 1s"),
+        format!("run \"sleep 1000\" network=ip adapter=\"./p overflow stay\"\ncluster servers=1 clients=1\n{WRITE}"),
+    ];
+    for script in scripts {
+        let output = check(&project, "", &script, 1, &[]);
+        assert_eq!(output.matches(OVERFLOW).count(), 1, "{script}\n{output}");
+    }
+}
+
+#[needs("gcc with libubsan.a", ptrace)]
+#[test]
+fn a_search_finds_and_shrinks_a_report() {
+    let project = sanitized("undefined");
+    project.write("server.sh", "test -e $1/ran && ./p overflow; touch $1/ran; sync; exec sleep 1000");
+    let script = "run \"sh server.sh {data}\" network=ip\ncluster servers=2\nnemesis begin\nwait 5s\nnemesis end\n\
+                  expect alive all";
+    check(&project, "", script, 0, &[]);
+    check(&project, "explore --seeds 1..20 --script", script, 1, &[OVERFLOW]);
 }
 
 #[needs("gcc with libtsan.a", ptrace, fixed_addresses)]
@@ -113,7 +155,7 @@ fn a_race_in_a_server_that_keeps_running_is_shown() {
     let project = sanitized("thread");
     let script = "run \"./p race stay\" network=ip\ncluster servers=1\nwait 1s\n";
     let cases: [(_, _, &[&str]); 2] = [
-        ("--deny-warnings", "", &["ThreadSanitizer: data race", "sanitized.c:12 in reset_term"]),
+        ("", "", &["ThreadSanitizer: data race", "sanitized.c:12 in reset_term"]),
         ("", "exec s1 \"false\"", &["Previous write of size 4"]),
     ];
     for (arguments, end, parts) in sample(2, cases) {
@@ -124,10 +166,10 @@ fn a_race_in_a_server_that_keeps_running_is_shown() {
 #[needs(gcc, go, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn a_race_in_go_is_a_warning() {
+fn a_race_in_go_fails_the_run() {
     let script = "run \"./p\" network=ip\ncluster servers=1\nwait 1s\n";
     let parts = ["Go race detector: data race", "racy.go:8 in main.nextTerm"];
-    check(&project_with("go -race racy.go"), "", script, 0, &parts);
+    check(&project_with("go -race racy.go"), "", script, 1, &parts);
 }
 
 #[needs(ptrace)]

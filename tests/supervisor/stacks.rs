@@ -24,6 +24,11 @@ fn script(fault: &str, commands: &str) -> String {
     format!("run \"./program {fault}\" network=ip\ncluster servers=1\n{commands}\n")
 }
 
+/// Returns a script in which a child of the server crashes, which does not fail the run of a dependency.
+fn with_excused_crash(commands: &str) -> String {
+    script("child", commands).replace("network=ip", "network=ip dependency=yes")
+}
+
 /// Returns the standard error of a run that fails. Its record is in `out`.
 fn failure(directory: &Project, options: &[&str], script: &str) -> String {
     errors_of(&directory.run(&[&["--out", "out", "--force"], options].concat(), script))
@@ -92,7 +97,7 @@ fn the_end_of_a_command_only_explains_its_own_line() {
 fn many_crashes_of_commands_displace_neither_the_latest_nor_that_of_a_server() {
     let directory = faulty();
     let commands = "! exec s1 \"./program callback\"\n".repeat(33) + "exec s1 \"./program overflow\"";
-    assert_in_order(&failure(&directory, &[], &script("child", &commands)), &["recurse [recurse]", "store [store]"]);
+    assert_in_order(&failure(&directory, &[], &with_excused_crash(&commands)), &["recurse [recurse]", "store [store]"]);
     let kept = saved(&directory.join("out")).matches("a null pointer was called").count();
     assert!((1..33).contains(&kept), "{kept}");
 }
@@ -166,7 +171,7 @@ fn the_stacks_of_an_idle_server_are_only_saved() {
 #[test]
 fn a_run_that_passes_has_no_stacks() {
     let directory = faulty();
-    stdout_of(&directory.run(&["--out", "out"], script("child", "wait 2s")));
+    stdout_of(&directory.run(&["--out", "out"], with_excused_crash("wait 2s")));
     for entry in fs::read_dir(directory.join("out/nodes/s1")).unwrap() {
         assert!(!entry.unwrap().file_name().to_string_lossy().starts_with("stacks"));
     }

@@ -1,4 +1,4 @@
-//! Tests the warning about a server that recovers from `disk wipe` with files outside its data directory.
+//! Tests the gap of a server that recovers from `disk wipe` with files outside its data directory.
 
 use std::process::Command;
 
@@ -40,6 +40,18 @@ fn a_server_that_reads_its_old_data_gets_a_warning() {
         let output = output_of("virtual", commands, faults);
         let warning = format!("s1 read {file}, which it had opened for writing before the wipe");
         assert!(output.starts_with("exit code: 1") && output.contains(&warning), "{commands}\n{faults}{output}");
+    }
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_check_after_a_wipe_that_missed_the_data_is_undecided_unless_the_wipe_is_optional() {
+    for (prefix, code) in [("", 5), ("may ", 0)] {
+        let faults = format!("kill s1\n{prefix}disk s1 wipe\nrestart s1\nexpect alive all\n");
+        let supervised = output_of("virtual", STORE, &faults);
+        for output in [supervised, unsupervised_output(plain_master, LOCKSTEP, SHARED_STORE, &faults)] {
+            assert!(output.starts_with(&format!("exit code: {code}\n")) && output.contains(":4: s1 read "), "{output}");
+        }
     }
 }
 
@@ -171,7 +183,7 @@ fn in_real_time_commands_and_the_private_tmp_are_watched() {
         unsupervised_output(plain_master, SOCKETS_IN_REAL_TIME, "echo row >> /tmp/rows", &faults)
     };
     let output = output_after("cat /tmp/rows");
-    assert!(output.starts_with("exit code: 1") && output.contains("s1 read /tmp/rows"), "{output}");
+    assert!(output.starts_with("exit code: 5") && output.contains("s1 read /tmp/rows"), "{output}");
     let output = output_after("cat input");
     assert!(output.starts_with("exit code: 0"), "{output}");
 }
@@ -206,7 +218,7 @@ fn a_host_that_cannot_watch_a_wiped_server_says_so() {
 fn a_change_after_the_wipe_does_not_hide_an_earlier_one() {
     let faults = "stop s1\ndisk s1 wipe\nexec s1 \"sh -c 'echo later >> input'\"\nrestart s1\n";
     let output = unsupervised_output(plain_master, SOCKETS_IN_REAL_TIME, "cat input; echo row >> input", faults);
-    assert!(output.starts_with("exit code: 1") && output.contains("s1 read input"), "{output}");
+    assert!(output.starts_with("exit code: 5") && output.contains("s1 read input"), "{output}");
 }
 
 #[needs(namespaces, no_seccomp, perl)]

@@ -359,10 +359,14 @@ pub fn collect_answers(experiment: &mut Experiment) -> Result<bool, RunError> {
 }
 
 /// Handles the exits of nodes since the last call: removes dead servers from their clients, and warns of what was lost
-/// with the nodes. Failed assertions are reported first, because they may explain an exit.
+/// with the nodes. Failed assertions and crashes are reported first, because they may explain an exit.
 pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.report_cluster_gaps()?;
-    for failure in experiment.cluster.take_failed_assertions() {
+    for failure in experiment.cluster.take_program_failures() {
+        // The run fails anyway, and one crash should not also give the failure that the command has not failed.
+        if matches!(failure, CommandFailure::ProgramCrashed(..)) && experiment.expects_failure() {
+            experiment.note_failure();
+        }
         // A `!` is meant for the command's own failure, and must not hide a violation that happens meanwhile.
         experiment.on_behalf_of(experiment.current().cloned(), |experiment| experiment.report_failure(&failure))?;
     }

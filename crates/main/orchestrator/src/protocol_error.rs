@@ -211,6 +211,8 @@ pub enum ProtocolError {
     Died {
         /// The signal or exit status, or for a node in memory the reason.
         how: String,
+        /// The crash signal that the status shows.
+        crash_signal: Option<i32>,
         /// The line that the node was about to take.
         line: Quoted,
     },

@@ -412,7 +412,9 @@ impl Host for ProcessHost {
         }
         result.map_err(|error| match error {
             // The line was for the supervisor: the program takes none.
-            ProtocolError::Died { how, .. } => ProtocolError::Died { how, line: Quoted::new(b"") },
+            ProtocolError::Died { how, crash_signal, .. } => {
+                ProtocolError::Died { how, crash_signal, line: Quoted::new(b"") }
+            }
             error => error,
         })?;
         if let Some(readiness) = &mut self.mailbox.readiness {

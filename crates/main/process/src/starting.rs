@@ -135,8 +135,11 @@ impl Host for FirstStart {
     }
 
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
-        let cannot_start =
-            |error: SystemError, line: &[u8]| ProtocolError::Died { how: error.to_string(), line: Quoted::new(line) };
+        let cannot_start = |error: SystemError, line: &[u8]| ProtocolError::Died {
+            how: error.to_string(),
+            crash_signal: None,
+            line: Quoted::new(line),
+        };
         let mut reported: Option<FailedStart> = None;
         let mut candidates = VecDeque::from(candidate_runtimes(&self.launcher));
         let has_maelstrom_name = self.launcher.name.kind == NodeKind::Node;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use splitbrain_commands::{RunOptions, Script, ScriptOutcome, run_script};
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, receive_message, send_message};
 use splitbrain_core::base::{Incarnation, NodeName};
-use splitbrain_core::finding::MAY_NOT_REPEAT;
+use splitbrain_core::finding::Code;
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::trace::{Observer, TraceHash};
 use splitbrain_orchestrator::{Interruption, RunLoops, Waits};
@@ -123,7 +123,7 @@ impl BackgroundRun {
             let hash = TraceHash::default();
             let outcome = run_script(&setup.script, options, vec![Box::new(hash.clone()), observer(hash.clone())]);
             if node.is_some()
-                && let Some(gap) = outcome.gaps.iter().find(|gap| gap.message.starts_with(MAY_NOT_REPEAT))
+                && let Some(gap) = outcome.gaps.iter().find(|gap| gap.code == Code::MayNotRepeat)
             {
                 (setup.tell)(&format!("warning: {}", gap.message));
             }

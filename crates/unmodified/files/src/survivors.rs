@@ -92,8 +92,7 @@ impl<'r> SurvivorRead<'r> {
             SurvivedFault::CrashBeforeSync => Code::DataOutsideDisk,
             // The result holds, but no disk fault can reach the file.
             SurvivedFault::CrashAfterSync => Code::FileOutsideDisk,
-            // A server may be meant to restore its data from an archive of its own.
-            SurvivedFault::Wipe => Code::FileOutsideDisk,
+            SurvivedFault::Wipe => Code::FilesSurviveWipe,
         })
     }
 
@@ -139,7 +138,7 @@ mod tests {
     const FAULTS: [(SurvivedFault, Code); 3] = [
         (CrashBeforeSync, Code::DataOutsideDisk),
         (CrashAfterSync, Code::FileOutsideDisk),
-        (Wipe, Code::FileOutsideDisk),
+        (Wipe, Code::FilesSurviveWipe),
     ];
 
     #[track_caller]

@@ -38,6 +38,7 @@
 //! | `random.rs` | the node's random bytes |
 //! | `vdso.rs`, `instructions.rs`, `random_device.rs` | what needs no syscall: the vDSO, the CPU's counter, random numbers in C++ |
 //! | `spawn.rs`, `launcher.rs`, `lifecycle.rs`, `exec.rs`, `initial_stack.rs`, `program_end.rs` | start, `clone`, exit and `execve` |
+//! | `crashes.rs` | processes that die of their own crash signal |
 //! | `memory.rs`, `read_cache.rs`, `maps.rs`, `abi.rs`, `registers.rs`, `tracing.rs`, `injection.rs` | typed access to a tracee |
 //! | `arch/` | all that depends on the architecture |
 //! | `streams.rs`, `terminal.rs`, `console.rs` | the pipes for stdin and stdout, and the terminal and status of a console |
@@ -70,6 +71,7 @@ mod clock;
 mod code;
 mod console;
 mod cpu_time;
+mod crashes;
 mod debugger;
 mod descriptors;
 mod diagnostics;

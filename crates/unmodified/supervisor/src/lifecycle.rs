@@ -176,7 +176,7 @@ impl Supervisor {
     fn on_process_exit(&mut self, pid: Pid, end: ExitReason) {
         log::info!(target: SCHEDULER, "process {} has ended: {end:?}", self.tasks[pid].virtual_pid);
         self.log_process_exit(pid, &end);
-        self.note_shutdown_crash(pid, &end);
+        self.note_crash(pid, &end);
         if self.program.pid == Some(pid) {
             if !self.outlives_program() {
                 self.end = Some(end);

@@ -141,7 +141,9 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
         let gaps = supervisor.disk.iter_mut().flat_map(Disk::take_gaps).map(Observation::Gap);
         let gaps = gaps.chain(supervisor.sanitizers.unreported.drain(..).map(Observation::Gap));
         let gaps = gaps.chain(supervisor.unreported_gaps.drain(..).map(Observation::Gap));
-        let observations = loops.chain(stalls).chain(gaps).chain(supervisor.assertions.take_observations());
+        let crashes = std::mem::take(&mut supervisor.program.unreported_crashes).into_iter().map(Observation::Crash);
+        let observations =
+            loops.chain(stalls).chain(gaps).chain(crashes).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.append(&mut partial_line);
         output.bytes.extend(supervisor.assertions.remove_banner(&supervisor.streams.take_output()?));

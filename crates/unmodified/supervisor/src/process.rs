@@ -77,6 +77,10 @@ pub struct Process {
     pub has_go_filter: bool,
     /// The timers that have expired, and whose signals have not been delivered yet.
     pub expired_timers: VecDeque<(TimerId, Signal)>,
+    /// Whether it has been sent a crash signal, so that a crash shows no bug. Its handler may raise another one.
+    pub is_crash_provoked: bool,
+    /// The signal with which a child has last crashed after it was provoked.
+    pub provoked_child_crash: Option<Signal>,
     /// Whether it has exited, and its parent has not reaped it yet.
     pub is_zombie: bool,
 }
@@ -113,6 +117,8 @@ impl Process {
             is_go: false,
             has_go_filter: false,
             expired_timers: VecDeque::new(),
+            is_crash_provoked: false,
+            provoked_child_crash: None,
             is_zombie: false,
         })
     }

@@ -10,14 +10,12 @@ use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::supervisor::{SupervisorEvent, crash_signal};
 
 use crate::ids::Pid;
-use crate::state::{ExitReason, ShutdownCrash, Supervisor, TerminationRequest};
+use crate::state::{ExitReason, Supervisor, TerminationRequest};
 use crate::syscalls::futex::release_robust_futexes_of;
 use crate::tracing::Signal;
 
-/// If a command of the script sends one of these, the program's exit is expected. Scripts use
-/// `SIGABRT` and `SIGSEGV` to fake a crash.
-const TERMINATING_SIGNALS: [i32; 6] =
-    [libc::SIGINT, libc::SIGQUIT, libc::SIGABRT, libc::SIGKILL, libc::SIGSEGV, libc::SIGTERM];
+/// If a command of the script sends one of these or a crash signal, the program's exit is expected.
+const TERMINATING_SIGNALS: [i32; 4] = [libc::SIGINT, libc::SIGQUIT, libc::SIGKILL, libc::SIGTERM];
 
 impl Supervisor {
     /// Returns whether the node keeps running when the program exits. It does not if `execve` failed.
@@ -29,15 +27,19 @@ impl Supervisor {
     /// Sends a signal to the program, on behalf of the master. In an image, only `SIGKILL` reaches more than the main
     /// process.
     pub fn signal_program(&mut self, signal: Signal) -> io::Result<()> {
-        if self.program.termination_request.replace(TerminationRequest::Master) != Some(TerminationRequest::Master) {
-            // The program has survived whatever a command did to its processes.
-            self.program.crash = ShutdownCrash::None;
-        }
+        let is_first_request =
+            self.program.termination_request.replace(TerminationRequest::Master) != Some(TerminationRequest::Master);
         let recipients = if self.is_in_image && signal != Signal::SIGKILL {
             Vec::from_iter(self.program.pid)
         } else {
             self.program_processes()
         };
+        for pid in &recipients {
+            let is_provoked = &mut self.tasks[*pid].is_crash_provoked;
+            // The process has survived whatever was sent to it before.
+            *is_provoked &= !is_first_request;
+            *is_provoked |= crash_signal(signal.0).is_some();
+        }
         self.signal_each(recipients, signal)
     }
 
@@ -96,27 +98,9 @@ impl Supervisor {
     /// Records a signal between processes, if a command of the script terminates the program by it.
     pub fn note_termination_request(&mut self, sender: Pid, recipients: &[Pid], signal: Signal) {
         let is_command = |pid: &Pid| self.tasks.process(*pid).is_some_and(|process| process.command.is_some());
-        if TERMINATING_SIGNALS.contains(&signal.0) && is_command(&sender) && !recipients.iter().all(is_command) {
+        let is_terminating = TERMINATING_SIGNALS.contains(&signal.0) || crash_signal(signal.0).is_some();
+        if is_terminating && is_command(&sender) && !recipients.iter().all(is_command) {
             self.program.termination_request.get_or_insert(TerminationRequest::Command);
-        }
-        let hits_other = recipients.iter().any(|pid| *pid != sender && !is_command(pid));
-        if hits_other && crash_signal(signal.0).is_some() && self.program.crash == ShutdownCrash::None {
-            self.program.crash = ShutdownCrash::Provoked;
-        }
-    }
-
-    /// Records a crash during the shutdown, in any process of the program: a wrapper may exit first, or hide the status.
-    pub fn note_shutdown_crash(&mut self, pid: Pid, end: &ExitReason) {
-        if let ExitReason::Killed(signal) = end
-            && crash_signal(signal.0).is_some()
-            && self.program.termination_request.is_some()
-            && self.program.crash == ShutdownCrash::None
-            && self.tasks[pid].command.is_none()
-        {
-            self.program.crash = ShutdownCrash::Unreported(*signal);
-            if self.program.pid.is_none() {
-                self.program.unreported_end.get_or_insert_with(|| end.clone());
-            }
         }
     }
 
@@ -136,12 +120,7 @@ impl Supervisor {
         if !is_expected && self.has_daemonized(end) {
             eprintln!("{WENT_INTO_BACKGROUND}");
         }
-        let mut crash_signal = None;
-        if let ShutdownCrash::Unreported(signal) = self.program.crash {
-            crash_signal = Some(signal.0);
-            self.program.crash = ShutdownCrash::Reported;
-        }
-        self.network_mut().report(SupervisorEvent::ProgramExited { wait_status, is_expected, crash_signal });
+        self.network_mut().report(SupervisorEvent::ProgramExited { wait_status, is_expected });
         self.program.unreported_end = None;
     }
 }

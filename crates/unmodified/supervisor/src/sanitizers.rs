@@ -21,12 +21,12 @@ use crate::registers::Registers;
 
 pub const OWN_ENVIRONMENT: &str = "/proc/self/environ";
 
-/// The most warnings in an incarnation.
-const MAX_WARNINGS: usize = 10;
+/// The most findings in an incarnation.
+const MAX_FINDINGS: usize = 10;
 const NO_LEAK_CHECK: &str = "a program asks for leak detection, which does not work in virtual time and fails when the \
                              program exits; use `--time wall`, or set LSAN_OPTIONS=detect_leaks=0";
 
-/// The warnings about sanitizers on a node.
+/// The findings about sanitizers on a node.
 #[derive(Default)]
 pub struct NodeSanitizers {
     known: BTreeSet<String>,
@@ -47,16 +47,19 @@ impl NodeSanitizers {
     /// Searches the stderr of a `read=` or `write=` command.
     pub fn scan_request(&mut self, stderr: &Path) {
         scan_for_sanitizer_reports(stderr, 0, &mut |report| {
-            self.add(format!(
-                "a `read=` or `write=` command printed a report of {}; run it with `exec` to see the report",
-                report.summary
-            ));
+            self.add(
+                Code::ExcusedReport,
+                format!(
+                    "a `read=` or `write=` command printed a report of {}; run it with `exec` to see the report",
+                    report.summary
+                ),
+            );
         });
     }
 
-    fn add(&mut self, message: String) {
-        if self.known.len() < MAX_WARNINGS && self.known.insert(message.clone()) {
-            self.unreported.push(Finding::new(Code::SanitizerLimit, message));
+    fn add(&mut self, code: Code, message: String) {
+        if self.known.len() < MAX_FINDINGS && self.known.insert(message.clone()) {
+            self.unreported.push(Finding::new(code, message));
         }
     }
 
@@ -78,7 +81,7 @@ impl NodeSanitizers {
         let of_asan = if is_leak_only { Some(true) } else { wants_leak_check(asan) };
         if let Some(is_wanted) = wants_leak_check(lsan).or(of_asan).or_else(built_in) {
             if is_wanted {
-                self.add(NO_LEAK_CHECK.to_owned());
+                self.add(Code::SanitizerLimit, NO_LEAK_CHECK.to_owned());
             }
             return None;
         }

@@ -135,18 +135,8 @@ pub(crate) struct Program {
     /// How it has ended, until the master has been told.
     pub unreported_end: Option<ExitReason>,
     pub termination_request: Option<TerminationRequest>,
-    pub crash: ShutdownCrash,
-}
-
-/// Whether a process of the program has crashed after the request to exit.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ShutdownCrash {
-    #[default]
-    None,
-    /// Another process has sent the signal of a crash, so a crash shows no bug.
-    Provoked,
-    Unreported(Signal),
-    Reported,
+    /// The signals with which its processes have crashed, until the master has been told.
+    pub unreported_crashes: BTreeSet<i32>,
 }
 
 /// Whether the supervisor has to look for signals from the kernel.

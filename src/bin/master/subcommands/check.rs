@@ -216,14 +216,7 @@ fn check_parts(
     let shown_by = directory.map(|directory| ShellCommand::new("master show").path(directory));
     let model = named(&ModelName::ALL, arguments.model.as_deref());
     let guarantee = guarantee.unwrap_or_default();
-    let question = Question {
-        model,
-        guarantee,
-        initial,
-        shown_by: shown_by.as_ref(),
-        with_order: arguments.order,
-        may_reword: true,
-    };
+    let question = Question { model, guarantee, initial, shown_by: shown_by.as_ref(), with_order: arguments.order };
     parts.push(judge(calls, &question, &Budget::until(is_over)).map_err(|error| error.to_string())?);
     Ok(parts)
 }

@@ -46,8 +46,6 @@ pub struct Question<'q> {
     /// Whether to write an order that explains all responses, if there is one: for linearizability, one key after the
     /// other.
     pub with_order: bool,
-    /// Whether no golden file can contain the verdict, so that it need not use the frozen words.
-    pub may_reword: bool,
 }
 
 /// The consistency that clients are promised.
@@ -143,7 +141,7 @@ fn check_operations(
         Guarantee::Linearizable => check_linearizable(operations, model, question.shown_by, budget),
         Guarantee::Sequential => check_sequential(operations, model, budget),
     };
-    let mut lines = vec![headline(operations, &violated, question)];
+    let mut lines = vec![headline(operations, &violated)];
     let verdict = if !violated.is_empty() {
         lines.extend(violated.iter().map(|problem| problem.text.clone()));
         Verdict::Failed
@@ -160,7 +158,7 @@ fn check_operations(
 }
 
 /// Returns the first line of a verdict, which says what was checked.
-fn headline(operations: &[CheckedOperation], violations: &[Problem], question: &Question<'_>) -> String {
+fn headline(operations: &[CheckedOperation], violations: &[Problem]) -> String {
     let of_clients = operations.iter().filter(|operation| operation.process != BEFORE_ALL).count();
     let keys = by_key(operations).len();
     let prefix = if violations.is_empty() { "" } else { "checked " };
@@ -169,11 +167,7 @@ fn headline(operations: &[CheckedOperation], violations: &[Problem], question: &
     if unknown == 0 {
         return counts;
     }
-    // Golden files contain the text of a history that holds, so that text never changes.
-    if violations.is_empty() && !question.may_reword {
-        return format!("{counts}, the fate of {unknown} unknown");
-    }
-    format!("{counts} ({} with an unknown outcome)", counted(unknown as u64, "operation"))
+    format!("{counts}, the fate of {unknown} unknown")
 }
 
 /// Returns the line for an operation in an order that explains all responses.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Rng;
+use splitbrain_core::finding::Code;
 
 use crate::history::{Call, CallOutcome};
 use crate::workload::{Workload, WorkloadKind, WorkloadReport, note_silent_servers};
@@ -93,8 +94,8 @@ impl Workload for Counter {
             if !sums.contains(&value) {
                 report.wrong_answer(
                     operation,
+                    Code::WrongSum,
                     format!("the final read from {} returned {value}; the sum should be {expected}", operation.asked()),
-                    format!("{} has {value} in the end; the sum is {expected}", operation.asked().id()),
                 );
             }
         }

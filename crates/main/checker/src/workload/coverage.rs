@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
+use splitbrain_core::finding::Code;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::Problem;
 use splitbrain_core::wire::ErrorCode;
@@ -36,7 +37,7 @@ pub fn what_never_succeeded(operations: &[Call]) -> NeverSucceeded {
     let mut never = NeverSucceeded::default();
     if operations.is_empty() {
         let problem = Problem::from("no server was available to receive requests".to_owned());
-        never.problems.push(problem.identified_as("no server was left to ask"));
+        never.problems.push(problem.with_code(Code::NoServerAvailable));
         return never;
     }
     let working: BTreeSet<_> = operations.iter().filter(|call| was_executed(call)).map(Call::kind).collect();
@@ -108,11 +109,10 @@ fn explain_failure<'c>(what: &str, calls: impl Iterator<Item = &'c Call>) -> Pro
             if code == ErrorCode::NOT_SUPPORTED && what == "`cas`" {
                 text += "; for a store without it, give `run` the option `cas=no`";
             }
-            let frozen = format!("no {what} succeeded; {} answered {request} with {error}", server.id());
-            return Problem::from(text).identified_as(frozen);
+            return Problem::from(text).with_code(Code::RequestsRejected).about(what.trim_matches('`'));
         }
     }
-    Problem::from(format!("no {what} got a response")).identified_as(format!("no {what} was answered"))
+    Problem::from(format!("no {what} got a response")).with_code(Code::RequestsUnanswered).about(what.trim_matches('`'))
 }
 
 /// Whether the reads of a workload had anything to find. If not, a server that stores nothing passes them.

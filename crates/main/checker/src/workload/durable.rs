@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::{Rng, counted, listed};
+use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 use splitbrain_core::wire::ErrorCode;
 
@@ -205,7 +206,7 @@ fn lost_writes(lost: &[&ReadBackWrite<'_>], acknowledged: usize) -> Option<Probl
     if lost.len() > MAX_SHOWN {
         problem.text += &format!("\n  and {} more, the last acknowledged at {} s", lost.len() - MAX_SHOWN, last.at);
     }
-    Some(problem.identified_as("acknowledged writes are lost"))
+    Some(problem.with_code(Code::LostWrite))
 }
 
 /// Describes the keys that were read with a value other than the written one, if there are any.
@@ -226,7 +227,7 @@ fn wrong_values(corrupt: &[&ReadBackWrite<'_>]) -> Option<Problem> {
     if corrupt.len() > MAX_SHOWN {
         problem.text += &format!("\n  and {} more", corrupt.len() - MAX_SHOWN);
     }
-    Some(problem.identified_as("keys have wrong values"))
+    Some(problem.with_code(Code::WrongValue))
 }
 
 /// Returns why the verdict is undecided, if any keys could not be read back.

@@ -2,6 +2,7 @@
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Rng;
+use splitbrain_core::finding::Code;
 
 use crate::history::Call;
 use crate::workload::{Workload, WorkloadKind, WorkloadReport};
@@ -38,8 +39,8 @@ impl Workload for Echo {
             if echo != sent {
                 report.wrong_answer(
                     operation,
+                    Code::WrongEcho,
                     format!("{} received {sent} but echoed {echo}", operation.asked()),
-                    format!("{} was sent {sent}, and echoed {echo}", operation.asked().id()),
                 );
             }
         }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::{NodeName, Rng, Span};
+use splitbrain_core::finding::Code;
 use splitbrain_core::trace::{Exhibit, LostElement, Problem};
 use splitbrain_core::wording::RunWarning;
 
@@ -153,7 +154,7 @@ impl Workload for Elements {
                 continue;
             }
             let problem = Problem::of([*event], format!("{server} returned element {element}, which no client added"));
-            report.problems.push(problem.identified_as(format!("{} has {element}, which nobody added", server.id())));
+            report.problems.push(problem.with_code(Code::UnexpectedElement));
         }
         note_silent_servers(operations, &mut report);
         let known: Vec<_> = self.elements.iter().filter(|element| element.known.is_some()).collect();
@@ -270,8 +271,9 @@ impl Elements {
             let listed = shortened(missing);
             let text = format!("the final read from {server} is missing {count} of {all} elements: {listed}");
             let wrong = self.lacking_reads.get(server).copied();
-            let frozen = format!("{} lacks {count} of {all} in the end", server.id());
-            report.problems.push(Problem { exhibit: exhibit.take(), ..Problem::of(wrong, text).identified_as(frozen) });
+            report
+                .problems
+                .push(Problem { exhibit: exhibit.take(), ..Problem::of(wrong, text).with_code(Code::LostElement) });
         }
     }
 }

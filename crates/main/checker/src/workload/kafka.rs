@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::{Rng, listed};
+use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 
 use crate::history::{Call, kind_of_body};
@@ -144,7 +145,7 @@ impl Workload for Logs {
         let any_read = logs.values().any(|log| !log.read.is_empty());
         if any_sent && !any_read {
             let problem = Problem::from("messages were acknowledged, but no poll ever returned one".to_owned());
-            report.problems.push(problem.identified_as("nobody was ever given a message"));
+            report.problems.push(problem.with_code(Code::NothingPolled));
         }
         report.figure("lost", Figure::count(lost));
         report.figure("unobserved", Figure::count(unobserved));
@@ -235,14 +236,13 @@ impl Log {
         let known = self.messages.entry(offset).or_insert_with(|| message.clone());
         if *known != message {
             let text = format!("offset {offset} of log {key} has conflicting messages: {known} and {message}");
-            let frozen = format!("offset {offset} of log {key} has two messages");
-            problems.push(Problem::of([event], text).against([first_call]).identified_as(frozen));
+            problems.push(Problem::of([event], text).against([first_call]).with_code(Code::ConflictingMessages));
         }
         let first = *self.offsets.entry(message.clone()).or_insert(offset);
         if first != offset {
             let text = format!("message {message} of log {key} has two offsets: {first} and {offset}");
-            let frozen = format!("message {message} of log {key} has two offsets");
-            problems.push(Problem::of([event], text).against([self.named_by[&first]]).identified_as(frozen));
+            problems
+                .push(Problem::of([event], text).against([self.named_by[&first]]).with_code(Code::DuplicateMessage));
         }
     }
 
@@ -252,15 +252,13 @@ impl Log {
         if !skipped.is_empty() {
             let offsets = listed(skipped.iter());
             let text = format!("lost writes in log {key}: polls skipped these offsets: {offsets}");
-            let frozen = format!("log {key} was read beyond these offsets, and nobody ever read them");
-            problems.push(Problem::from(text).against(self.first_send(&skipped)).identified_as(frozen));
+            problems.push(Problem::from(text).against(self.first_send(&skipped)).with_code(Code::SkippedOffset));
         }
         let missing = self.missing_from_final_polls();
         if !missing.is_empty() {
             let offsets = listed(missing.iter());
             let text = format!("lost writes in log {key}: these offsets are missing from all final polls: {offsets}");
-            let frozen = format!("log {key} had messages at these offsets, and in the end nobody is given them");
-            problems.push(Problem::from(text).against(self.first_send(&missing)).identified_as(frozen));
+            problems.push(Problem::from(text).against(self.first_send(&missing)).with_code(Code::LostOffset));
         }
         skipped.union(&missing).copied().collect()
     }
@@ -301,13 +299,11 @@ fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<Prob
         if offset < expected {
             let text =
                 format!("{client}'s poll at {at} returned offset {offset} of log {key}, expected {expected} or later");
-            let frozen =
-                format!("{client} at {at} is given offset {offset} of log {key}, and not one from {expected} on");
-            problems.push(Problem::of([poll.event], text).identified_as(frozen));
+            problems.push(Problem::of([poll.event], text).with_code(Code::PollGoesBack));
         } else if let Some((passed, _)) = logs[key].messages.range(expected..offset).next() {
             let text = format!("{client}'s poll at {at} returned offset {offset} of log {key}, but skipped {passed}");
-            let frozen = format!("{client} at {at} is given offset {offset} of log {key}, and {passed} is passed over");
-            problems.push(Problem::of([poll.event], text).against([logs[key].named_by[passed]]).identified_as(frozen));
+            problems
+                .push(Problem::of([poll.event], text).against([logs[key].named_by[passed]]).with_code(Code::PollSkips));
         }
         next.insert(key, offset + 1);
     }

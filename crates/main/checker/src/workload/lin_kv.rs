@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Rng;
+use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 
 use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer};
@@ -101,7 +102,7 @@ pub(super) fn check_keys(operations: &[Call], others: &OtherRequests, evidence: 
             }
             Explanation::NoneAtAll => {
                 let text = format!("key {key} is not linearizable: no order of operations explains all results");
-                report.problems.push(Problem::from(text).identified_as(format!("key {key} is not linearizable")));
+                report.problems.push(Problem::from(text).with_code(Code::KeyNotLinearizable));
             }
             Explanation::NoneFor(index) => {
                 let broken = operations.iter().find(|call| call.begun == registers[index].begun);
@@ -110,8 +111,7 @@ pub(super) fn check_keys(operations: &[Call], others: &OtherRequests, evidence: 
                 // The exhibit takes further searches, and only those of the first problems are kept.
                 let is_kept = report.problems.len() < Problem::MAX_SHOWN;
                 let problem = if is_kept { impossible_answer(&registers, index, &budget) } else { Problem::default() };
-                let frozen = format!("key {key} is not linearizable");
-                report.problems.push(Problem { text, summary, ..problem }.identified_as(frozen));
+                report.problems.push(Problem { text, summary, ..problem }.with_code(Code::KeyNotLinearizable));
             }
         }
     }

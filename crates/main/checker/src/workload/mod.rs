@@ -31,6 +31,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 use splitbrain_core::base::{NodeName, Rng};
+use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 use splitbrain_core::wording::RunWarning;
 
@@ -225,9 +226,6 @@ impl Term {
     }
 }
 
-/// The problem of a workload whose final reads all got no response.
-const NO_FINAL_RESPONSE: &str = "no server responded to a final read";
-
 /// Reports the servers that answered no final read.
 fn note_silent_servers(operations: &[Call], report: &mut WorkloadReport) {
     let final_reads = || operations.iter().filter(|operation| operation.is_last);
@@ -237,8 +235,8 @@ fn note_silent_servers(operations: &[Call], report: &mut WorkloadReport) {
     };
     let answered: BTreeSet<_> = final_reads().filter(|read| read.answer().is_some()).map(Call::asked).collect();
     if answered.is_empty() {
-        let problem = Problem::of([first.event], NO_FINAL_RESPONSE.to_owned());
-        report.problems.push(problem.identified_as("no server answered a read in the end"));
+        let problem = Problem::of([first.event], "no server responded to a final read".to_owned());
+        report.problems.push(problem.with_code(Code::NoFinalResponse));
         return;
     }
     let asked: BTreeSet<_> = final_reads().map(Call::asked).collect();
@@ -264,13 +262,13 @@ impl WorkloadReport {
     /// Downgrades "no final read got a response" from a violation to undecided. This is for runs in which the reads
     /// may not have reached the servers.
     pub fn excuse_final_silence(&mut self) {
-        let excused = self.problems.extract_if(.., |problem| problem.text == NO_FINAL_RESPONSE);
+        let excused = self.problems.extract_if(.., |problem| problem.code == Some(Code::NoFinalResponse));
         self.unknown.extend(excused.map(|problem| problem.text));
     }
 
-    /// Adds a violation that consists in the response to one call. `frozen` [identifies](Problem::identified_as) it.
-    fn wrong_answer(&mut self, call: &Call, text: String, frozen: String) {
-        self.problems.push(Problem::of([call.event], text).identified_as(frozen));
+    /// Adds a violation that consists in the response to one call.
+    fn wrong_answer(&mut self, call: &Call, code: Code, text: String) {
+        self.problems.push(Problem::of([call.event], text).with_code(code));
     }
 
     /// Returns the texts of the violations.

@@ -16,6 +16,7 @@ mod version_order;
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Rng;
+use splitbrain_core::finding::Code;
 
 use crate::history::Call;
 use crate::workload::isolation::{ConsistencyModel, IsolationLevel};
@@ -193,7 +194,7 @@ impl Transactions {
         let open = observations.relate(&mut dependencies, &mut report.problems);
         if let Some((anomaly, cycle)) = dependencies.anomaly(level) {
             let problem = exhibits::of_cycle(operations, &observations, &cycle, &anomaly);
-            report.problems.push(problem.identified_as(anomaly));
+            report.problems.push(problem.with_code(Code::TransactionAnomaly).about(anomaly));
         }
         // With these anomalies there may be no version order at all, so a search for one would prove nothing new.
         if !report.problems.is_empty() {
@@ -207,7 +208,7 @@ impl Transactions {
             }
             Err(NoOrder::Contradiction(conflict)) => {
                 let problem = exhibits::of_conflict(operations, &observations, &conflict);
-                report.problems.push(problem.identified_as("no version order"));
+                report.problems.push(problem.with_code(Code::TransactionAnomaly).about("no-version-order"));
             }
         }
         report

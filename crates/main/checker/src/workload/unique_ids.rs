@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Rng;
+use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 
 use crate::history::Call;
@@ -49,9 +50,9 @@ impl Workload for UniqueIds {
                 let other = operation.asked();
                 let time = operation.begun.at;
                 let text = format!("duplicate ID {id}: {one} generated it, and so did {other} for a request at {time}");
-                let frozen =
-                    format!("the id {id} was given out by {} and, asked at {time}, by {}", one.id(), other.id());
-                report.problems.push(Problem::of([operation.event], text).against([first.event]).identified_as(frozen));
+                report
+                    .problems
+                    .push(Problem::of([operation.event], text).against([first.event]).with_code(Code::DuplicateId));
             } else {
                 first.insert(id, operation);
             }

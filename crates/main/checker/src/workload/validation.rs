@@ -39,7 +39,10 @@ pub(super) fn check_validity(workload: &dyn Workload, request: &Json, answer: &J
     }
     let invalid = |reason: String| InvalidResponse(format!("{reason}; the response was {answer}"));
     let field = workload.result_field(request);
-    let is_allowed = |name: &str| ["type", "msg_id", "in_reply_to"].contains(&name) || field == Some(name);
+    // Our node protocol lets a server add the stamp of a write to these two responses.
+    let is_stamp = |name: &str| name == "stamp" && ["read", "write"].contains(&kind);
+    let is_allowed =
+        |name: &str| ["type", "msg_id", "in_reply_to"].contains(&name) || field == Some(name) || is_stamp(name);
     if let Some(fields) = answer.as_object()
         && let Some(other) = fields.keys().find(|name| !is_allowed(name))
     {

@@ -116,6 +116,9 @@ impl Command for Disk {
                     Some(file) => cluster.set_file_fault(server, fault, &FilePattern(file.clone()), line)?,
                     None => cluster.set_disk_fault(server, fault, line)?,
                 };
+                if fault == DiskFault::Wipe && statement.is_optional {
+                    cluster.make_wipe_optional(server);
+                }
                 experiment.warn_of_unused(unused)?;
             }
         }

@@ -93,7 +93,7 @@ impl Runner {
             let hints = self.experiment.hints.take_rest(&self.experiment.cluster);
             let _ = self.report_all(hints);
         }
-        // This comes first, because a sanitizer report that the error quotes needs no warning of its own.
+        // This comes first, because a sanitizer report that the error quotes needs no failure of its own.
         let stopped = result.as_ref().err().map(|error| self.explain(error));
         if matches!(result, Err(RunError::Limit(_) | RunError::Node(_))) {
             let _ = self.judge_history_so_far();
@@ -206,7 +206,11 @@ impl Runner {
             RunError::System(_) | RunError::Abandoned => None,
         });
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
-        let error = services.describe(|| self.experiment.cluster.explain_by_sanitizers(&error.to_string()));
+        // A report that this shows gets no failure of its own, so the error must be one that fails the run.
+        let error = services.describe(|| match error {
+            RunError::Node(_) => self.experiment.cluster.explain_by_sanitizers(&error.to_string()),
+            _ => error.to_string(),
+        });
         match self.experiment.current() {
             Some((line, text)) => {
                 let text = Quoted::new(text.as_bytes());

@@ -57,9 +57,10 @@ impl FailureDetails {
             | CommandFailure::CrashLoop(node, _, how, log) => {
                 (node, FailureIdentity { end: how.clone(), ..FailureIdentity::of_log(log) })
             }
-            CommandFailure::NotReady(node, ..)
-            | CommandFailure::CrashDuringShutdown(node, ..)
-            | CommandFailure::AssertionFailed(node, ..) => (node, FailureIdentity::default()),
+            CommandFailure::ProgramCrashed(node, _, log) => (node, FailureIdentity::of_log(log)),
+            CommandFailure::NotReady(node, ..) | CommandFailure::AssertionFailed(node, ..) => {
+                (node, FailureIdentity::default())
+            }
             _ => return None,
         };
         Some(Self { identity: FailureIdentity { service: service_of(*node, services), ..identity }, ..Self::default() })

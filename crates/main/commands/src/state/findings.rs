@@ -156,9 +156,9 @@ impl Experiment {
         Ok(())
     }
 
-    /// Warns of the reports of sanitizers that no failure has shown.
+    /// Passes on the reports of sanitizers that no failure has shown.
     pub fn report_sanitizer_gaps(&mut self) -> Result<(), RunError> {
-        let gaps = self.settings.services.describe(|| self.cluster.take_sanitizer_gaps());
+        let gaps = self.settings.services.describe(|| self.cluster.take_sanitizer_reports());
         self.report_all(gaps)
     }
 

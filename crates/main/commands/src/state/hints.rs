@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NodeName, counted, listed};
-use splitbrain_core::finding::{Code, Finding, MAY_NOT_REPEAT};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::supervisor::{PausedThread, SpinLoop};
@@ -171,8 +171,8 @@ impl Hints {
                 && self.reported_loops.insert(found.clone())
             {
                 let mut hint = cluster.services().render(format_args!(
-                    "{MAY_NOT_REPEAT}: {node} was preempted in real time, in a loop that never blocks{}; make the \
-                     loop block or sleep",
+                    "this run may not repeat: {node} was preempted in real time, in a loop that never blocks{}; make \
+                     the loop block or sleep",
                     after_comma(location.as_deref())
                 ));
                 if let Some(obstacle) = cluster.rerun_obstacle() {

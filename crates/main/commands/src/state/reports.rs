@@ -290,9 +290,10 @@ impl Experiment {
         }
         let finding = self.describe(|| failure.finding());
         let program = match failure {
-            CommandFailure::CrashLoop(..) | CommandFailure::UnexpectedExit(..) | CommandFailure::ExitAfterInput(..) => {
-                Some(ProgramFailure::Exited)
-            }
+            CommandFailure::CrashLoop(..)
+            | CommandFailure::ProgramCrashed(..)
+            | CommandFailure::UnexpectedExit(..)
+            | CommandFailure::ExitAfterInput(..) => Some(ProgramFailure::Exited),
             CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
             _ => None,
         };
@@ -314,7 +315,7 @@ impl Experiment {
                 | CommandFailure::TestPaused(_)
                 | CommandFailure::UnexpectedExit(..)
                 | CommandFailure::ExitAfterInput(..)
-                | CommandFailure::CrashDuringShutdown(..)
+                | CommandFailure::ProgramCrashed(..)
                 | CommandFailure::AssertionFailed(..)
                 | CommandFailure::WritesNotReported(_)
                 | CommandFailure::OnlyForSupervised(..)

@@ -69,14 +69,14 @@ impl PolicyRestarts {
 }
 
 impl Experiment {
-    /// Returns whether a policy covers an exit. None covers a crash such as SIGSEGV, which is a bug in any design.
+    /// Returns whether a policy covers an exit.
     pub fn has_restart_policy(&self, node: NodeName, end: &ProgramEnd) -> bool {
         let is_covered = match self.cluster.spec_of(node).map(|spec| spec.restart).unwrap_or_default() {
             RestartPolicy::Never => false,
             RestartPolicy::OnFailure => end.code != Some(0),
             RestartPolicy::Always => true,
         };
-        is_covered && node.is_server() && end.crash_signal.is_none()
+        is_covered && node.is_server()
     }
 
     /// Schedules the restart of a server that has exited, or reports its crash loop.

@@ -49,11 +49,8 @@ impl SupervisorMailbox {
                     slot.get_or_init(|| exit);
                 }
             }
-            SupervisorEvent::ProgramExited { wait_status, is_expected, crash_signal } => {
-                let end = ProgramEnd::from_wait_status(wait_status);
-                // The script may have sent the fatal signal itself, which only the supervisor knows.
-                let crash_signal = if is_expected { crash_signal } else { crash_signal.or(end.crash_signal) };
-                self.program_end = Some(ProgramEnd { is_expected, crash_signal, ..end });
+            SupervisorEvent::ProgramExited { wait_status, is_expected } => {
+                self.program_end = Some(ProgramEnd { is_expected, ..ProgramEnd::from_wait_status(wait_status) });
             }
             SupervisorEvent::Listening { addresses } => {
                 if let Some(readiness) = &mut self.readiness {

@@ -90,7 +90,11 @@ impl Host for MemoryHost {
         }
         if let Err(error) = result {
             self.stderr.push(error.to_string());
-            return Err(ProtocolError::Died { how: error.to_string(), line: Quoted::new(&output.line) });
+            return Err(ProtocolError::Died {
+                how: error.to_string(),
+                crash_signal: None,
+                line: Quoted::new(&output.line),
+            });
         }
         if wants_lines {
             output.write_lines(self.name, header.step, input, MASTER);

@@ -87,9 +87,9 @@ pub trait Spawner {
     /// Notes that the disk of a dead server is wiped.
     fn note_wipe(&mut self, _name: NodeName) {}
 
-    /// Returns the warnings about wiped servers without a supervisor that may have read their old data.
-    fn gaps_after_wipes(&self) -> Vec<Finding> {
-        Vec::new()
+    /// Returns the gap of a wiped server without a supervisor, if it may have read its old data.
+    fn gap_after_wipe(&self, _name: NodeName) -> Option<Finding> {
+        None
     }
 
     /// Returns the files that a dead server keeps through a wipe, and could read again unnoticed.

@@ -13,8 +13,6 @@ pub struct Assertions {
     by_id: BTreeMap<String, KnownAssertion>,
     /// For each `sometimes` or `reachable` assertion that has held, the node at which it did first, in that order.
     pub first_reached_at: Vec<NodeName>,
-    /// The failed assertions that the script has yet to report.
-    pub unreported_failures: Vec<CommandFailure>,
     outputs: BTreeMap<(NodeName, Incarnation), AssertionOutput>,
 }
 
@@ -31,8 +29,8 @@ pub struct KnownAssertion {
 }
 
 impl Assertions {
-    /// Records that a program has declared or evaluated an assertion.
-    pub(super) fn note(&mut self, node: NodeName, at: Time, report: AssertionReport) {
+    /// Records that a program has declared or evaluated an assertion. Returns the failure if it is the first.
+    pub(super) fn note(&mut self, node: NodeName, at: Time, report: AssertionReport) -> Option<CommandFailure> {
         let AssertionReport { id, message, kind, result, place, details } = report;
         let new = || KnownAssertion { message: message.clone(), kind, has_held: false, has_failed: false };
         let known = self.by_id.entry(id).or_insert_with(new);
@@ -49,8 +47,9 @@ impl Assertions {
             if let Some(details) = details {
                 evidence += &format!("\n  details: {details}");
             }
-            self.unreported_failures.push(CommandFailure::AssertionFailed(node, kind.name(), message, at, evidence));
+            return Some(CommandFailure::AssertionFailed(node, kind.name(), message, at, evidence));
         }
+        None
     }
 
     pub(super) fn note_output(&mut self, node: NodeName, incarnation: Incarnation, output: AssertionOutput) {
@@ -69,7 +68,7 @@ impl Assertions {
             return None;
         }
         let node = node_with(AssertionOutput::Empty)?;
-        // This is only a warning, because a correct program that writes only violations looks the same.
+        // This is only a note, because a correct program that writes only violations looks the same.
         let message = format!(
             "{node} opened the file of assertions, but wrote nothing, so violations may have stayed in a buffer; flush \
              each line, and declare an assertion at startup"

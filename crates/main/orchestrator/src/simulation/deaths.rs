@@ -11,6 +11,7 @@ use crate::disk::{DiskAfterCrash, DiskError, NodeState};
 use crate::protocol_error::ProtocolError;
 use crate::run_error::RunError;
 use crate::simulation::node::{DiskExit, NodeExit, unused_pause};
+use crate::simulation::process_crashes::may_follow_from_disk_fault;
 use crate::simulation::state::SimulatedCluster;
 
 impl SimulatedCluster {
@@ -59,7 +60,7 @@ impl SimulatedCluster {
     /// Handles a node that failed in a step. If the node exited and a fault of its disk may be the reason, the run
     /// continues. Otherwise this returns the error that ends the run.
     ///
-    /// The exit status does not matter, because programs have different ones for a full disk.
+    /// The exit code does not matter, because programs have different ones for a full disk. A crash signal does.
     pub(super) fn exit_by_itself(
         &mut self,
         name: NodeName,
@@ -69,8 +70,14 @@ impl SimulatedCluster {
     ) -> Result<(), RunError> {
         let is_interrupted = self.interruption.early_end().is_some();
         let node = self.node(name);
+        let crashes = std::mem::take(&mut node.crashes.pending);
+        let is_excusable = |last: &Option<i32>| crashes.iter().chain(last).copied().all(may_follow_from_disk_fault);
         let (cause, how) = match (node.disk.exit_cause(state), &error) {
-            (Some(cause), ProtocolError::Died { how, .. }) if !is_interrupted => (cause, how.clone()),
+            (Some(cause), ProtocolError::Died { how, crash_signal, .. })
+                if !is_interrupted && is_excusable(crash_signal) =>
+            {
+                (cause, how.clone())
+            }
             _ => return Err(self.node_failure(name, error)),
         };
         let stderr_line = node.host.as_ref().and_then(|host| host.last_stderr_lines().pop());

@@ -28,6 +28,8 @@ impl SimulatedCluster {
         if matches!(fault, DiskFault::Wipe) {
             let node = self.node(name);
             node.wiped_after = Some(node.incarnation);
+            node.wipe_line = line;
+            node.is_wipe_optional = false;
             // A later crash must not restore wiped files from the supervisor's undo log.
             node.disk.program.has_saved_log = false;
             self.report_file_change(name, &DiskOrder::Forget)?;
@@ -81,7 +83,20 @@ impl SimulatedCluster {
         Ok(unused.into_iter().map(|unused| unused.of(name)).collect())
     }
 
-    /// Warns if a server could recover from a wipe with a file outside its data directory.
+    /// Notes that the last wipe of a server begins with `may`, so that its data may survive.
+    pub fn make_wipe_optional(&mut self, name: NodeName) {
+        self.node(name).is_wipe_optional = true;
+    }
+
+    /// Moves a gap to the line of a server's last wipe, which has missed some data.
+    pub(super) fn at_last_wipe(&self, name: NodeName, gap: Finding) -> Finding {
+        match self.nodes.get(name) {
+            Some(node) => gap.at(node.wipe_line).excused_if(node.is_wipe_optional),
+            None => gap,
+        }
+    }
+
+    /// Reports a gap if a server could recover from a wipe with a file outside its data directory.
     fn report_files_surviving_wipe(&mut self, name: NodeName) {
         let files = self.spawner.files_surviving_wipe(name);
         let Some(example) = files.first() else { return };

@@ -30,7 +30,7 @@ impl SimulatedCluster {
     /// Returns the gaps about files that have survived a wipe. Programs can cause them until they exit.
     #[must_use]
     pub fn gaps_after_wipes(&self) -> Vec<Finding> {
-        self.spawner.gaps_after_wipes()
+        self.nodes.keys().filter_map(|name| Some(self.at_last_wipe(name, self.spawner.gap_after_wipe(name)?))).collect()
     }
 
     /// Saves the user's files that nodes have moved, and returns a gap for each such node. The nodes must have ended.
@@ -50,13 +50,13 @@ impl SimulatedCluster {
         self.conduct.sanitizers.scan_command(node, output);
     }
 
-    /// Returns the text of a failure with the sanitizer reports that explain it. These need no gap afterwards.
+    /// Returns the text of a failure with the sanitizer reports that explain it. These need no finding afterwards.
     pub fn explain_by_sanitizers(&mut self, failure: &str) -> String {
         self.conduct.sanitizers.explain(failure)
     }
 
-    /// Takes a gap for each report of a sanitizer that no failure has shown.
-    pub fn take_sanitizer_gaps(&mut self) -> Vec<Finding> {
-        self.conduct.sanitizers.take_gaps()
+    /// Takes a finding for each report of a sanitizer that no failure has shown.
+    pub fn take_sanitizer_reports(&mut self) -> Vec<Finding> {
+        self.conduct.sanitizers.take_findings()
     }
 }

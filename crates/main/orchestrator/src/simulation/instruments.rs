@@ -133,9 +133,9 @@ impl SimulatedCluster {
         &self.assertions
     }
 
-    /// Takes the assertions that have failed since the last call.
-    pub fn take_failed_assertions(&mut self) -> Vec<CommandFailure> {
-        std::mem::take(&mut self.assertions.unreported_failures)
+    /// Takes the failed assertions and the crashes since the last call.
+    pub fn take_program_failures(&mut self) -> Vec<CommandFailure> {
+        std::mem::take(&mut self.unreported_failures)
     }
 
     /// Returns the common errors that were noticed in users' programs.

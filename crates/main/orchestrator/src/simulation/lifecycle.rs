@@ -184,7 +184,8 @@ impl SimulatedCluster {
         if program.spec().is_some()
             && let Some(log) = self.spawner.log_of(name)
         {
-            self.conduct.sanitizers.watch(name, log);
+            let is_under_test = self.is_under_test(name);
+            self.conduct.sanitizers.watch(name, log, is_under_test);
         }
         if name.is_server() && program.piped().is_some() {
             self.conduct.watch(name);

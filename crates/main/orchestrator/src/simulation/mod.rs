@@ -21,7 +21,7 @@
 //!   traps.
 //! - `consoles.rs` types lines at programs, and follows their output.
 //! - `assertions.rs` keeps what programs report about their own assertions, and `stall_log.rs` their stalls.
-//!   `sanitizers.rs` collects the reports of sanitizers.
+//!   `sanitizers.rs` collects the reports of sanitizers, and `process_crashes.rs` judges deaths by crash signals.
 //! - `conduct.rs` watches user programs for common errors. `gaps.rs` hands over what the run could not test.
 //! - `reruns.rs` abandons a run that must start again for a spin loop, and `attempts.rs` has what outlasts that.
 //! - `inspection.rs` reads the state of a node, `recovery.rs` what would be left of it after a crash, and
@@ -67,6 +67,7 @@ mod node_commands;
 mod node_state;
 mod operations;
 mod pauses;
+mod process_crashes;
 mod program_disks;
 mod program_ends;
 mod real_time;

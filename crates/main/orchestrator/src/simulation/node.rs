@@ -24,6 +24,7 @@ use crate::hosts::{
 use crate::node_spec::ServerProgram;
 use crate::queue::EventKey;
 use crate::runtime::{Capabilities, Runtime};
+use crate::simulation::process_crashes::ProcessCrashes;
 
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.
 #[derive(Default)]
@@ -62,6 +63,10 @@ pub(super) struct SimulatedNode {
     pub end_is_expected: bool,
     /// The signal with which the script has asked the program to exit.
     pub stop_signal: Option<Signal>,
+    pub crashes: ProcessCrashes,
+    /// The line of the latest wipe, and whether that begins with `may`.
+    pub wipe_line: usize,
+    pub is_wipe_optional: bool,
     /// The console of the last program, which outlives it. `None` unless that program had a network.
     pub console: Option<NodeConsole>,
     /// Whether the node is known to have led, in any incarnation.
@@ -134,6 +139,7 @@ impl SimulatedNode {
         self.program_has_ended = false;
         self.end_is_expected = false;
         self.stop_signal = None;
+        self.crashes = ProcessCrashes::default();
     }
 
     pub fn is_alive(&self) -> bool {

@@ -7,8 +7,7 @@ use nix::sys::signal::Signal;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Death, Event, NodeEvent};
-use splitbrain_core::wire::supervisor::CRASH_SIGNALS;
-use splitbrain_core::wire::supervisor::SupervisorOrder;
+use splitbrain_core::wire::supervisor::{CRASH_SIGNALS, SupervisorOrder};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::replicated::ReportedStatus;
 
@@ -60,6 +59,7 @@ impl SimulatedCluster {
         let node = self.node(name);
         node.end_is_expected = true;
         node.stop_signal = Some(signal);
+        node.crashes.is_provoked = names_crash_signal(signal.as_str());
         if node.is_alive() && node.runtime == Runtime::SupervisedSockets {
             self.order(name, &SupervisorOrder::Signal { number: signal as i32 })?;
             return Ok(true);
@@ -76,9 +76,8 @@ impl SimulatedCluster {
         let command = words.join(" ").to_uppercase();
         let words: Vec<_> = command.split_whitespace().collect();
         if words.iter().any(|word| ["KILL", "PKILL", "KILLALL"].contains(word)) {
-            // A crash that the script has asked for must not count as a failed shutdown.
-            let provokes_crash = words.iter().any(|word| names_crash_signal(word));
-            node.stop_signal = if provokes_crash { None } else { Some(Signal::SIGTERM) };
+            node.crashes.is_provoked = words.iter().any(|word| names_crash_signal(word));
+            node.stop_signal = if node.crashes.is_provoked { None } else { Some(Signal::SIGTERM) };
         }
     }
 
@@ -95,12 +94,14 @@ impl SimulatedCluster {
             && self.node(name).device().is_none_or(|program| program.processes_of_program().is_empty())
     }
 
-    /// Takes note of the end of a program, if it has ended in the last step.
+    /// Takes note of the crashes in the last step, and of the end of the program if it has ended.
     pub(super) fn find_program_end(&mut self, name: NodeName) -> Result<(), RunError> {
-        match self.node(name).supervisor().and_then(|supervisor| supervisor.program_end.take()) {
-            Some(end) => self.note_program_end(name, &end),
-            None => Ok(()),
+        if let Some(end) = self.node(name).supervisor().and_then(|supervisor| supervisor.program_end.take()) {
+            return self.note_program_end(name, &end);
         }
+        let crashes = self.judge_crashes(name);
+        self.unreported_gaps.extend(crashes.notes);
+        Ok(())
     }
 
     /// Records the exit of a program, and decides whether it fails the run.
@@ -111,10 +112,14 @@ impl SimulatedCluster {
         if let Some(full) = self.process(name).and_then(HostedProcess::full_disk) {
             return Err(full.into());
         }
-        let crash = self.shutdown_crash(name, end);
+        let node = self.node(name);
+        if !node.capabilities().supervisor && !node.crashes.is_provoked {
+            node.crashes.pending.extend(end.crash_signal);
+        }
+        let crashes = self.judge_crashes(name);
         if self.node(name).program_has_ended {
             // A process has outlived its wrapper.
-            self.exits.push(NodeExit { surprise: crash, ..NodeExit::of(name) });
+            self.unreported_gaps.extend(crashes.notes);
             return Ok(());
         }
         self.warn_of_exit_code(name, end);
@@ -133,11 +138,13 @@ impl SimulatedCluster {
         let event = NodeEvent::Died { death: Death::Ended, losses: &[], files: &[], received: None, unsent: &[] };
         self.record(Event::Node(name, event))?;
         let is_awaited = self.watches.note_death(name);
-        let mut exit =
-            if is_expected || is_awaited { NodeExit::of(name) } else { self.unexpected_exit(name, end, log) };
-        if crash.is_some() {
-            exit.surprise = crash;
-        }
+        let exit = if is_expected || is_awaited || crashes.has_failure {
+            self.unreported_gaps.extend(crashes.notes);
+            NodeExit::of(name)
+        } else {
+            // This reports how the program has ended, so an excused crash needs no note.
+            self.unexpected_exit(name, end, log)
+        };
         self.exits.push(exit);
         Ok(())
     }
@@ -157,34 +164,9 @@ impl SimulatedCluster {
         } else {
             CommandFailure::UnexpectedExit(name, how, log)
         };
-        NodeExit { surprise: Some(failure), unexpected_end: Some(end.clone()), ..NodeExit::of(name) }
-    }
-
-    /// Returns the failure of a program that was asked to exit, and has crashed instead. A disk fault excuses that like
-    /// any other exit.
-    fn shutdown_crash(&mut self, name: NodeName, end: &ProgramEnd) -> Option<CommandFailure> {
-        let signal = Signal::try_from(end.crash_signal?).ok()?.as_str();
-        if !end.is_expected && self.node(name).stop_signal.is_none() {
-            // `expect exit` accepts any status.
-            if self.node(name).end_is_expected || self.responds_to_line(name) {
-                self.unreported_gaps.push(Finding::new(
-                    Code::ProgramCrashed,
-                    self.services.render(format_args!("{name} crashed with {signal}; see its log")),
-                ));
-            }
-            return None;
-        }
-        if self.has_program_disk(name)
-            && let Some(cause) = self.node(name).disk.exit_cause(NodeState::Running)
-        {
-            let message = self.services.render(format_args!(
-                "{name} crashed with {signal} while it shut down, which the disk fault of line {} excuses; see its log",
-                cause.line
-            ));
-            self.unreported_gaps.push(Finding::new(Code::ExcusedCrash, message));
-            return None;
-        }
-        Some(CommandFailure::CrashDuringShutdown(name, signal, self.log_since_start(name)))
+        // A program may exit some time after one of its processes has crashed, which has failed the run already.
+        let surprise = self.node(name).crashes.reported.is_empty().then_some(failure);
+        NodeExit { surprise, unexpected_end: Some(end.clone()), ..NodeExit::of(name) }
     }
 
     /// An exit code after the usual stop signal may be that of a panic, but correct programs use such codes too.

@@ -7,7 +7,7 @@
 
 use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Time};
-use splitbrain_core::finding::{Code, Finding, MAY_NOT_REPEAT};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::loops::FoundLoop;
 use splitbrain_core::wire::supervisor::SpinLoop;
 
@@ -130,8 +130,8 @@ impl SimulatedCluster {
         self.end_rerun();
         if digest != goal.digest {
             let message = self.services.render(format_args!(
-                "{MAY_NOT_REPEAT}: it started again for a spin loop of {node}, and the nodes wrote other bytes than \
-                 before; the output up to {} s is that of the earlier attempt",
+                "this run may not repeat: it started again for a spin loop of {node}, and the nodes wrote other bytes \
+                 than before; the output up to {} s is that of the earlier attempt",
                 goal.at
             ));
             self.unreported_gaps.push(Finding::new(Code::MayNotRepeat, message));

@@ -6,6 +6,7 @@ use splitbrain_core::base::{Date, Incarnation, NamedServices, NodeMap, NodeName,
 use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, Observer, PrefixDigest, Trace};
 use splitbrain_core::wire::{Digest, ServerRole};
+use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::node::StepOutput;
 use splitbrain_protocols::replicated::ReportedStatus;
 use splitbrain_proxy::{OpenConnections, OrphanedConnections, PortTable, Proxy};
@@ -90,6 +91,8 @@ pub struct SimulatedCluster {
     pub(super) assertions: Assertions,
     /// The stalls of threads.
     pub(super) stalls: StallLog,
+    /// The failed assertions and the crashes that the script has yet to report.
+    pub(super) unreported_failures: Vec<CommandFailure>,
     /// The gaps that the script has yet to report.
     pub(super) unreported_gaps: Vec<Finding>,
     /// The TCP connections between programs in virtual time.
@@ -202,7 +205,7 @@ impl SimulatedCluster {
         !self.exits.is_empty()
             || self.has_completions()
             || !self.watches.triggered.is_empty()
-            || !self.assertions.unreported_failures.is_empty()
+            || !self.unreported_failures.is_empty()
             || !self.unreported_gaps.is_empty()
     }
 

@@ -3,6 +3,7 @@
 use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Time, limits};
 use splitbrain_core::fault::Stall;
+use splitbrain_core::finding::Code;
 use splitbrain_core::machine::AnyInput;
 use splitbrain_core::trace::{Event, Interest, NodeEvent, ServerActivity, ServerMachine};
 use splitbrain_core::wire::control::Control;
@@ -217,7 +218,12 @@ impl SimulatedCluster {
         self.note_stalls(name, stalls)?;
         self.follow_console(name)?;
         let has_lost_power = self.note_disk_calls(name)?;
-        if has_lost_power { self.crash_at_call(name) } else { self.find_program_end(name) }
+        if !has_lost_power {
+            return self.find_program_end(name);
+        }
+        let crashes = self.judge_crashes(name);
+        self.unreported_gaps.extend(crashes.notes);
+        self.crash_at_call(name)
     }
 
     /// Takes what a supervisor has observed in a step. Returns the stalls, which the trace has after the step.
@@ -232,10 +238,16 @@ impl SimulatedCluster {
                 Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
                 Observation::PausedThread(thread) => self.conduct.note_paused_thread(name, thread),
                 Observation::FoundLoop(found) => self.note_found_loop(name, found)?,
-                Observation::Assertion(report) => self.assertions.note(name, self.now, report),
+                Observation::Assertion(report) => {
+                    self.unreported_failures.extend(self.assertions.note(name, self.now, report))
+                }
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
                 Observation::LossRead(file) => self.conduct.note_loss_read(name, file),
+                Observation::Crash(signal) => self.node(name).crashes.pending.push(signal),
+                Observation::Gap(gap) if gap.code == Code::FilesSurviveWipe => {
+                    self.unreported_gaps.push(self.at_last_wipe(name, gap))
+                }
                 Observation::Gap(gap) => self.unreported_gaps.push(gap),
             }
         }

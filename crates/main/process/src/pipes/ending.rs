@@ -8,6 +8,7 @@ use nix::poll::PollTimeout;
 use nix::sys::signal::Signal;
 use splitbrain_core::base::limits;
 use splitbrain_core::base::log_target::PROCESSES;
+use splitbrain_core::wire::supervisor::crash_signal;
 use splitbrain_orchestrator::{Activity, LineProblem, ProtocolError, Quoted, how_it_died};
 use splitbrain_os::platform::platform;
 
@@ -129,6 +130,7 @@ impl NodePipes {
         }
         ProtocolError::Died {
             how: how_it_died(status),
+            crash_signal: crash_signal(status.into_raw()),
             line: Quoted::of_length(&self.last_input, self.last_input_length),
         }
     }

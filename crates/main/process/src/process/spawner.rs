@@ -99,8 +99,8 @@ impl Spawner for Processes {
         }
     }
 
-    fn gaps_after_wipes(&self) -> Vec<Finding> {
-        self.wipes.keys().filter_map(|name| self.wipe_gap(*name)).collect()
+    fn gap_after_wipe(&self, name: NodeName) -> Option<Finding> {
+        self.wipe_gap(name)
     }
 
     fn save_all_user_files(&self) -> BTreeSet<NodeName> {

@@ -83,7 +83,7 @@ pub fn is_printable(c: char) -> bool {
     }
 }
 
-/// Returns the items, separated by commas. Frozen texts depend on this form.
+/// Returns the items, separated by commas.
 pub fn listed(items: impl IntoIterator<Item: ToString>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
 }

@@ -123,8 +123,50 @@ codes! {
         Converged = "converged",
         /// A client could not write and read after all faults were cleared.
         Progress = "progress",
-        /// The check of a workload has failed.
+        /// The check of a workload has failed in a way that has no code of its own.
         InvalidWorkload = "invalid-workload",
+        /// The final reads of a workload lack an acknowledged write.
+        LostWrite = "lost-write",
+        /// The final reads of a workload show another value than was written.
+        WrongValue = "wrong-value",
+        /// A server has echoed something else than it was sent.
+        WrongEcho = "wrong-echo",
+        /// A counter ends with a value that the additions cannot give.
+        WrongSum = "wrong-sum",
+        /// An ID was generated twice.
+        DuplicateId = "duplicate-id",
+        /// A final read lacks an element that was added.
+        LostElement = "lost-element",
+        /// A read has an element that nobody has added.
+        UnexpectedElement = "unexpected-element",
+        /// No order of a workload's operations on one key explains their responses.
+        KeyNotLinearizable = "key-not-linearizable",
+        /// No poll has returned any of the acknowledged messages.
+        NothingPolled = "nothing-polled",
+        /// An offset of a log has two messages.
+        ConflictingMessages = "conflicting-messages",
+        /// A message has two offsets in its log.
+        DuplicateMessage = "duplicate-message",
+        /// Polls have read past a message that none of them has returned.
+        SkippedOffset = "skipped-offset",
+        /// The final polls lack a message.
+        LostOffset = "lost-offset",
+        /// A poll has returned an earlier offset than it should.
+        PollGoesBack = "poll-goes-back",
+        /// A poll has left out a message.
+        PollSkips = "poll-skips",
+        /// Transactions show an anomaly that their isolation level forbids.
+        TransactionAnomaly = "transaction-anomaly",
+        /// No server was available for the requests of a workload.
+        NoServerAvailable = "no-server-available",
+        /// No request of one kind has succeeded, and some were rejected.
+        RequestsRejected = "requests-rejected",
+        /// No request of one kind has got a response.
+        RequestsUnanswered = "requests-unanswered",
+        /// No server has responded to a final read.
+        NoFinalResponse = "no-final-response",
+        /// A server has stopped responding to a workload, and no fault explains it.
+        StoppedResponding = "stopped-responding",
         /// A response does not fit its request.
         WrongResponse = "wrong-response",
         /// The servers have not served a workload in time.
@@ -161,8 +203,8 @@ codes! {
         AssertionFailed = "assertion-failed",
         /// A node has no console to type at.
         NoConsole = "no-console",
-        /// A program has crashed while it shut down.
-        CrashDuringShutdown = "crash-during-shutdown",
+        /// A process of a server has died of its own crash signal.
+        ProgramCrashed = "program-crashed",
         /// A program has not exited in time after `stop`.
         StopTimedOut = "stop-timed-out",
         /// A command was to run on a dead node.
@@ -201,13 +243,8 @@ codes! {
         DidNotFail = "did-not-fail",
     }
 
-    Failure, Other, Host {
-        /// A process of a server has died of its own crash signal.
-        ProgramCrashed = "program-crashed",
-    }
-
     Failure, Sanitizer, Host {
-        /// A sanitizer or a race detector has reported a bug.
+        /// A sanitizer or a race detector has reported a bug in a server.
         SanitizerReport = "sanitizer-report",
     }
 
@@ -445,7 +482,7 @@ codes! {
     }
 
     Miss, DataOutsideDisk, Host {
-        /// A wiped server still has files outside its data directory.
+        /// A wiped server has read, or still has, data of its own outside its data directory.
         FilesSurviveWipe = "files-survive-wipe",
     }
 
@@ -535,7 +572,7 @@ codes! {
     }
 
     Warning, DataOutsideDisk, Host {
-        /// A server has read a file of its own that no disk fault can reach.
+        /// After a crash, a server has read data that it had synced outside its data directory.
         FileOutsideDisk = "file-outside-disk",
     }
 
@@ -664,9 +701,9 @@ codes! {
         LoadFailed = "load-failed",
     }
 
-    Note, NoEvidence, Host {
-        /// A program has crashed while it shut down, after a disk fault.
-        ExcusedCrash = "excused-crash",
+    Note, Sanitizer, Host {
+        /// A sanitizer or a race detector has reported a bug in a command, a client or a dependency.
+        ExcusedReport = "excused-report",
     }
 
     Note, Inconclusive, Script {
@@ -705,6 +742,8 @@ codes! {
     }
 
     Note, Other, Host {
+        /// A process has crashed because of a disk fault, or belongs to a client or a dependency.
+        ExcusedCrash = "excused-crash",
         /// Operations have got no response. Under `--strict` the run is undecided.
         Unanswered = "unanswered",
     }

@@ -18,9 +18,6 @@ use serde::{Deserialize, Serialize};
 pub use codes::{Code, CodeInfo, FindingSource};
 pub use decision::{FindingClass, Reliance, Severity, VerdictPolicy, decide};
 
-/// The beginning of a warning that real time has influenced a run. The saved trace keeps such a warning.
-pub const MAY_NOT_REPEAT: &str = "this run may not repeat";
-
 /// The remedy for an inconclusive check, which has too many causes for one line.
 pub const REMEDIES: &str = "for remedies, see `master help manual verdicts`";
 
@@ -131,7 +128,8 @@ impl Finding {
     /// Returns whether `may` before its line makes this a note.
     #[must_use]
     pub fn may_be_excused(&self) -> bool {
-        matches!(self.kind, GapKind::NoEffect | GapKind::NoEvidence | GapKind::StaleStall)
+        self.code.info().class == FindingClass::Miss
+            || matches!(self.kind, GapKind::NoEffect | GapKind::NoEvidence | GapKind::StaleStall)
     }
 
     /// Returns the finding with the severity that it has if these parts of the run rely on it. A note stays one.

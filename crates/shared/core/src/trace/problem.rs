@@ -6,6 +6,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::base::{NodeName, Time};
+use crate::finding::Code;
 use crate::trace::FailureKind;
 
 /// One thing that a check has found wrong.
@@ -29,9 +30,12 @@ pub struct Problem {
     /// The kind of the finding that begins with this problem, if the check tells kinds apart.
     #[serde(skip)]
     pub kind: Option<FailureKind>,
-    /// The frozen words that identify the problem of a workload. See [`Problem::identified_as`].
+    /// The code of the finding that begins with this problem, if a workload has found it.
     #[serde(skip)]
-    pub frozen: Option<String>,
+    pub code: Option<Code>,
+    /// What tells it from other problems with that code: the name of an anomaly, or a kind of request.
+    #[serde(skip)]
+    pub operand: Option<String>,
     /// The problem in one line, if the first line of `text` cannot be understood alone.
     #[serde(skip)]
     pub summary: Option<String>,
@@ -46,11 +50,16 @@ impl Problem {
         Self { text, wrong: wrong.into_iter().collect(), ..Self::default() }
     }
 
-    /// Sets the words from which the identifier of the finding is derived. Users keep identifiers in file names and JSON
-    /// reports, so these words never change, whatever becomes of `text`. They name a server by its [`NodeName::id`].
+    /// Sets the code.
     #[must_use]
-    pub fn identified_as(self, frozen: impl Into<String>) -> Self {
-        Self { frozen: Some(frozen.into()), ..self }
+    pub fn with_code(self, code: Code) -> Self {
+        Self { code: Some(code), ..self }
+    }
+
+    /// Sets the operand.
+    #[must_use]
+    pub fn about(self, operand: impl Into<String>) -> Self {
+        Self { operand: Some(operand.into()), ..self }
     }
 
     /// Adds calls that the wrong answers contradict.

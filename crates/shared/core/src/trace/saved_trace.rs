@@ -14,7 +14,7 @@ use serde_json::value::RawValue;
 
 use crate::base::{NodeName, SystemError};
 use crate::fault::ThreadPlan;
-use crate::finding::{Finding, MAY_NOT_REPEAT};
+use crate::finding::{Code, Finding};
 use crate::trace::json_line::JsonLine;
 use crate::trace::migration::Migration;
 use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
@@ -86,7 +86,7 @@ impl Observer for TraceLines {
 
     fn note_gap(&mut self, gap: &Finding) {
         // Other warnings may depend on the host. These explain a verdict, or why two records differ.
-        if gap.is_undecided() || gap.message.starts_with(MAY_NOT_REPEAT) {
+        if gap.is_undecided() || gap.code == Code::MayNotRepeat {
             self.gaps.push(gap.clone());
         }
     }

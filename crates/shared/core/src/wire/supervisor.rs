@@ -156,9 +156,6 @@ pub enum SupervisorEvent {
         wait_status: i32,
         /// Whether the master or a command had sent the program a signal to end it.
         is_expected: bool,
-        /// The signal of a process that has [crashed](crash_signal) since then. If that outlives the program, the event
-        /// is repeated.
-        crash_signal: Option<i32>,
     },
     /// The body of the response to [`SupervisorOrder::Inspect`]: `inspect_ok` or `error`, with the order's number as
     /// `in_reply_to`.
@@ -211,6 +208,8 @@ pub enum Observation {
     AssertionOutput(AssertionOutput),
     /// A thread is being held.
     Stall(Stall),
+    /// A process of the program has died of this [crash signal](CRASH_SIGNALS), which no other process has sent it.
+    Crash(i32),
     /// Something could not be simulated or read.
     Gap(Finding),
     /// A process has read this file in the data directory, or has found it missing, after a crash undid a change of it.
@@ -311,7 +310,7 @@ mod tests {
                 number: 1 << 32,
                 exit: CommandExit { code: 137, output_lengths: vec![5, 0] },
             },
-            SupervisorEvent::ProgramExited { wait_status: 3 << 8, is_expected: true, crash_signal: None },
+            SupervisorEvent::ProgramExited { wait_status: 3 << 8, is_expected: true },
             SupervisorEvent::Listening { addresses },
             SupervisorEvent::Listening { addresses: Vec::new() },
         ] {

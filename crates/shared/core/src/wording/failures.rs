@@ -50,8 +50,8 @@ findings! {
                 "cannot type at {node}: that needs a program with `network=`, in virtual time; a client needs \
                  `client=\"COMMAND\"` on the `run` line"
             ),
-        CrashDuringShutdown(node: NodeName, signal: &'static str, log: Vec<String>) => [node, signal]
-            ("{node} crashed with {signal} while it shut down{}", log_in_words(log)),
+        ProgramCrashed(node: NodeName, signal: &'static str, log: Vec<String>) => [node, signal]
+            ("a process of {node} crashed with {signal}{}", log_in_words(log)),
         StopTimedOut(server: NodeName, limit: Span, signal: String) => [server]
             ("{server} did not exit within {limit} of {signal}, and was killed"),
         ExecAtDead(node: NodeName) => [node] ("cannot run a command on {}: it is dead", node.in_words()),

@@ -145,7 +145,9 @@ pub fn tkill(supervisor: &mut Supervisor, call: &Syscall, thread: VirtualPid, si
     let target = supervisor.tasks.real_tid(thread).ok_or(Errno::SRCH)?;
     let pid = supervisor.tasks[target].pid;
     let rewritten = call.with_pid(0, pid).with_pid(tid_index, target.as_pid());
-    if signal == Signal::SIGKILL && pid != supervisor.tasks[call.tid].pid {
+    let sender = supervisor.tasks[call.tid].pid;
+    supervisor.note_provoked_crashes(sender, &[pid], signal);
+    if signal == Signal::SIGKILL && pid != sender {
         release_robust_futexes_of(supervisor, pid);
         return send_and_await_killed(rewritten, vec![pid]);
     }
@@ -349,6 +351,7 @@ fn send_signal(
 ) -> Handled {
     let sender = supervisor.tasks[sender].pid;
     supervisor.note_termination_request(sender, recipients, signal);
+    supervisor.note_provoked_crashes(sender, recipients, signal);
     let killed: Vec<_> = recipients.iter().copied().filter(|pid| signal == Signal::SIGKILL && *pid != sender).collect();
     for pid in &killed {
         release_robust_futexes_of(supervisor, *pid);

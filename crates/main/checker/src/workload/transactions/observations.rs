@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 
 use crate::history::{Call, CallOutcome};
@@ -110,9 +111,9 @@ struct ReadAnomalies<'p> {
 }
 
 impl ReadAnomalies<'_> {
-    fn report(&mut self, text: String, frozen: &str) {
+    fn report(&mut self, text: String, anomaly: &str) {
         if self.reported.insert(text.clone()) {
-            self.problems.push(Problem::of([self.event], text).identified_as(frozen));
+            self.problems.push(Problem::of([self.event], text).with_code(Code::TransactionAnomaly).about(anomaly));
         }
     }
 }
@@ -331,13 +332,13 @@ impl<'o> Observations<'o> {
             if !seen.insert(value) {
                 anomalies.report(
                     format!("duplicate elements: {text} reads {found} twice in key {name}"),
-                    &format!("{text} reads {found} of key {name} twice"),
+                    "duplicate-elements",
                 );
             }
             let Some(write) = self.found[*value].write else {
                 anomalies.report(
                     format!("{text} reads {found} from key {name}, but no transaction wrote that value"),
-                    &format!("{text} reads {found} of key {name}, which nobody wrote"),
+                    "garbage-read",
                 );
                 continue;
             };
@@ -367,8 +368,7 @@ impl<'o> Observations<'o> {
                     let next = self.text(next);
                     let key = &self.keys[read.key];
                     let text = format!("dirty update of key {key}: {next} builds on {failed}, which aborted");
-                    let frozen = format!("dirty update of key {key}");
-                    problems.push(Problem::of(events, text).identified_as(frozen));
+                    problems.push(Problem::of(events, text).with_code(Code::TransactionAnomaly).about("dirty-update"));
                 }
             }
         }
@@ -392,8 +392,7 @@ impl<'o> Observations<'o> {
             let one = self.text(one);
             let other = self.text(other);
             let text = format!("lost update of key {key}: {one} and {other} both read the same version and then write");
-            let frozen = format!("lost update of key {key}");
-            problems.push(Problem::of(events, text).identified_as(frozen));
+            problems.push(Problem::of(events, text).with_code(Code::TransactionAnomaly).about("lost-update"));
         }
     }
 
@@ -484,11 +483,10 @@ impl<'o> Observations<'o> {
             let text = format!(
                 "incompatible order: key {key} is read as {one} and as {other}; neither is a prefix of the other"
             );
-            let frozen = format!("key {key} is read as {one} and as {other}, of which neither begins the other");
             let is_longest = |other: &&ExternalRead| other.key == read.key && other.values == longest[read.key];
             let readers = reads.iter().find(is_longest).into_iter().chain([read]);
             let events = readers.map(|read| self.event(read.reader));
-            problems.push(Problem::of(events, text).identified_as(frozen));
+            problems.push(Problem::of(events, text).with_code(Code::TransactionAnomaly).about("incompatible-order"));
         }
     }
 
@@ -516,7 +514,9 @@ impl<'o> Observations<'o> {
                 "internal: {text} appends {before} and then {value} to key {key}, but a read shows {value} \
                  without {before} before it"
             );
-            problems.push(Problem::of([transaction.call.event], text).identified_as("internal"));
+            problems.push(
+                Problem::of([transaction.call.event], text).with_code(Code::TransactionAnomaly).about("internal"),
+            );
         }
     }
 

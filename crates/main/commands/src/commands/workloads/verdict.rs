@@ -97,9 +97,7 @@ fn check_responses(experiment: &Experiment, run: &WorkloadRun) -> WorkloadReport
     // The first wrong responses were reported when they arrived.
     if run.wrong_count > 0 {
         let text = format!("{} invalid; the first is reported above", counted_answers(run.wrong_count));
-        let answers = if run.wrong_count == 1 { "answer was" } else { "answers were" };
-        let frozen = format!("{} {answers} wrong, the first as told above", run.wrong_count);
-        report.problems.insert(0, Problem::from(text).identified_as(frozen));
+        report.problems.insert(0, Problem::from(text).with_code(Code::WrongResponse));
     }
     if is_silence_unproven(experiment, run) {
         report.excuse_final_silence();
@@ -157,12 +155,10 @@ fn adapter_excuse(experiment: &Experiment, run: &WorkloadRun) -> Option<Excuse> 
 
 fn unexcused_silence(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> Problem {
     let last = run.operations.iter().filter(|call| call.asked() == server).filter_map(Call::succeeded).max();
-    let frozen_last = last.map(|last| format!("; its last answer came at {}", last.at)).unwrap_or_default();
     let last = last.map(|last| format!("; a request last succeeded at {}", last.at)).unwrap_or_default();
     let unanswered = run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event);
     let text = experiment.render(format_args!("{server} stopped responding, and no active fault explains it{last}"));
-    let frozen = format!("{server} answers no more, and no fault is left that explains it{frozen_last}");
-    Problem::of(unanswered, text).identified_as(frozen)
+    Problem::of(unanswered, text).with_code(Code::StoppedResponding)
 }
 
 /// Adds what may explain why a workload is invalid or undecided.
@@ -298,8 +294,9 @@ fn counted_answers(count: u64) -> String {
 
 /// Returns the violation of a workload, which has at least one problem.
 fn describe_problems(name: &str, problems: Vec<Problem>) -> CheckOutcome {
-    let finding = Finding::new(Code::InvalidWorkload, in_lines(name, &problems)).about(name);
-    let finding = finding.about(problems[0].frozen.as_ref().unwrap_or(&problems[0].text));
+    let Problem { code, operand, .. } = &problems[0];
+    let mut finding = Finding::new(code.unwrap_or(Code::InvalidWorkload), in_lines(name, &problems)).about(name);
+    finding.operands.extend(operand.clone());
     CheckOutcome::Violated(CheckViolation::Property(RenderedViolation {
         finding,
         kind: FailureKind::InvalidWorkload,

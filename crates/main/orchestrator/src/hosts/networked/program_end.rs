@@ -13,7 +13,7 @@ pub struct ProgramEnd {
     pub how: String,
     /// Its exit code, unless a signal has killed it.
     pub code: Option<i32>,
-    /// The signal with which one of its processes has crashed.
+    /// The crash signal that its status shows, whoever has sent it.
     pub crash_signal: Option<i32>,
     /// Whether the script has asked for it.
     pub is_expected: bool,
