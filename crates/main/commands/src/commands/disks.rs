@@ -110,14 +110,19 @@ impl Command for Disk {
             } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
                 experiment.report_failure(&failure)?;
             } else {
+                let is_optional = experiment.is_optional();
                 let cluster = &mut experiment.cluster;
                 let line = statement.place.line;
-                let unused = match &self.file {
+                let mut unused = match &self.file {
                     Some(file) => cluster.set_file_fault(server, fault, &FilePattern(file.clone()), line)?,
                     None => cluster.set_disk_fault(server, fault, line)?,
                 };
-                if fault == DiskFault::Wipe && statement.is_optional {
+                if fault == DiskFault::Wipe && is_optional {
                     cluster.make_wipe_optional(server);
+                }
+                // The others are earlier faults, which this one has replaced.
+                for unused in unused.iter_mut().filter(|unused| unused.line == line) {
+                    unused.is_optional = is_optional;
                 }
                 experiment.warn_of_unused(unused)?;
             }
