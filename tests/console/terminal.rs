@@ -190,7 +190,10 @@ fn ctrl_c_ends_a_wait_and_the_cluster_stays() {
     let repeated = master_in(folder.path()).args(["-v", "--in-process", "typed/script.txt"]).output().expect("master");
     let typed = folder.read("typed/transcript.txt");
     let without_wait = |text: &str| -> Vec<String> {
-        text.lines().filter(|line| !line.contains(" wait ") && !line.contains("! cancelled")).map(str::to_owned).collect()
+        text.lines()
+            .filter(|line| !line.contains(" wait ") && !line.contains("! cancelled"))
+            .map(str::to_owned)
+            .collect()
     };
     assert_eq!(without_wait(&String::from_utf8_lossy(&repeated.stdout)), without_wait(&typed));
 }

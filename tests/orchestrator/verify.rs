@@ -13,7 +13,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden};
 use crate::support::in_memory;
-use crate::support::messages::{assert_output, message};
+use crate::support::messages::assert_output;
 use crate::support::project::{Project, quoted};
 
 /// Returns how a run ended, and what it printed.

@@ -5,8 +5,8 @@ use std::process::Command;
 
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::NodeKind;
-use splitbrain_script as script;
 use splitbrain_core::finding::{Code, Finding, FindingClass, FindingSource, Severity};
+use splitbrain_script as script;
 use splitbrain_script::{CommandInfo, DIRECTIVES, MAY_INFO, Phase, Source, Topic, hint_in_yaml};
 
 use crate::support::generated::assert_current;

@@ -6,6 +6,7 @@ mod examples;
 mod explanations;
 mod files;
 mod operations;
+mod read_back;
 mod scenarios;
 mod table;
 

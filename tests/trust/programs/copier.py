@@ -24,6 +24,8 @@ def store():
 
 def inspect(part):
     if part == "store" and "hides-store" not in SWITCHES:
+        if "shows-empty-store" in SWITCHES:
+            return {"type": "inspect_ok", "store": []}
         mark = "@" + message["dest"] if "shows-versions" in SWITCHES else ""
         return {"type": "inspect_ok", "store": [[key, value + mark] for key, value in sorted(store().items())]}
     if part == "chain" and "shows-chain" in SWITCHES:
@@ -52,6 +54,8 @@ def respond(body):
         return {"type": "write_ok"}
     if kind == "read" and "refuses-reads" in SWITCHES:
         return {"type": "error", "code": 1001}
+    if kind == "read" and "s3-does-not-serve" in SWITCHES and message["dest"] == "s3":
+        return {"type": "error", "code": 11}
     if kind == "read" and "fails-reads" in SWITCHES:
         return {"type": "error", "code": 13}
     if kind == "read" and "lacks-reads" in SWITCHES:

@@ -69,7 +69,7 @@ fn a_fork_is_a_violation_under_consensus_and_must_heal_otherwise() {
     let ends_fork = "echo genesis >\"$1\"; sleep 3; printf 'genesis\\ns1\\n' >\"$1\"; exec sleep infinity";
     assert_says(&after_fork("consensus", ends_fork, "verify all"), 1, "s1 has block 2: s1");
     assert_says(&after_fork("eventual", keeps_fork, "heal\nverify all"), 1, "block 2 on s2: `s2`");
-    assert_says(&after_fork("eventual", keeps_fork, "verify all"), 1, "this happened after the script");
+    assert_says(&after_fork("eventual", keeps_fork, "verify all"), 1, "block 2 on s2: `s2`");
     assert_says(&after_fork("eventual", ends_fork, "heal\nverify all"), 0, "all: holds");
 }
 
@@ -93,7 +93,7 @@ fn stores_are_compared_again_after_the_operations_of_verify() {
     let system =
         format!("{FILE_STORE} store=\"sh kv.sh {{data}} dump\"").replace(" network", " agreement consensus network");
     let project = file_store();
-    project.write("kv.sh", project.read("kv.sh").replace("key in *", "key in verify/*"));
+    project.write("kv.sh", project.read("kv.sh").replace("key in *", "key in verify*"));
     let output = run(&project, &format!("{system}\ncluster servers=2 clients=1\nput c1 a 1\nverify progress\n"));
     assert_says(&output, 1, "they agreed until each client wrote and read a key");
 }
@@ -105,9 +105,67 @@ fn a_dump_that_hides_or_repeats_keys_does_not_pass_quietly() {
         let system = format!("{FILE_STORE} store=\"{dump}\"").replace(" network", " agreement consensus network");
         run(&file_store(), &format!("{system}\ncluster servers=1 clients=1\nput c1 a 1\nverify all\n"))
     };
-    assert_says(&run_with("echo version 1"), 0, "warning: s.txt:4: reads return the right values, but the stores");
+    assert_says(&run_with("echo version 1"), 5, "s.txt:4: the store that the servers show has nothing of any");
     assert_says(&run_with("sh -c 'echo user:1 a; echo user:2 b'"), 1, "it shows the key `user` twice");
-    assert_says(&run_with("sh -c 'printf a=; echo +Q== | base64 -d'"), 1, "bytes that are not UTF-8");
+}
+
+/// Runs a line after a write to both servers of the file store, whose `part` is shown by `dump`.
+fn after_write(part: &str, dump: &str, line: &str) -> String {
+    let project = file_store();
+    project.write("dump.sh", dump);
+    let system = FILE_STORE.replace(" network", " agreement eventual timeout=200ms network");
+    let writes = "cluster servers=2 clients=2\nmust put c1 a 1\nmust put c2 a 1";
+    run(&project, &format!("{system} {part}=\"sh dump.sh {{data}}\"\n{writes}\n{line}\n"))
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_dump_is_evidence_only_if_it_can_show_writes() {
+    for (part, check) in [
+        ("store", "stabilize"),
+        ("store", "expect stores equal"),
+        ("store", "verify converged"),
+        ("store", "verify all"),
+        ("store", "snapshot one"),
+        ("chain", "expect chains equal"),
+        ("chain", "verify chains"),
+    ] {
+        let output = after_write(part, "echo error 1: not a server", check);
+        assert_says(&output, 5, &format!("s.txt:5: the {part} that the servers show has nothing of any acknowledged"));
+        assert!(!output.contains("holds"), "{output}");
+        assert_says(&after_write(part, "cat $1/* | cksum", check), 0, "");
+    }
+    assert_says(&after_write("store", "", "expect stores equal"), 5, "has nothing of any acknowledged write");
+}
+
+#[needs(ptrace)]
+#[test]
+fn the_write_that_tests_a_dump_is_in_no_snapshot() {
+    let output = after_write("chain", "cd $1; cksum * | cut -d' ' -f1", "stabilize\nsnapshot one");
+    assert_says(&output, 0, "s1, s2: chain of 1 block\n");
+}
+
+#[needs(ptrace)]
+#[test]
+fn bytes_are_compared_as_bytes() {
+    let run_with = |first: &str, second: &str, check: &str| {
+        let print = format!("case $1 in s1) printf 'a={first}\\n' ;; *) printf 'a={second}\\n' ;; esac");
+        let project = Project::with_files(&[("print.sh", &print), ("server.sh", "read line; . ./print.sh; read line")]);
+        let system = "run \"sh server.sh {name}\" network=ip store=\"sh print.sh {name}\"";
+        run(&project, &format!("{system}\ncluster servers=2\n{check}\n"))
+    };
+    const REPLACEMENT: &str = r"\357\277\275";
+    for check in ["expect stores equal", "all: print\nexpect outputs equal within 1s"] {
+        assert_says(&run_with(r"\200", r"\377", check), 1, "failed");
+        assert_says(&run_with(r"\200", REPLACEMENT, check), 1, "failed");
+        assert_says(&run_with(r"\200", r"\200", check), 0, "");
+        assert_says(&run_with(REPLACEMENT, REPLACEMENT, check), 0, "");
+    }
+    let check = "expect exec s1 \"sh print.sh s1\" == \"a=\u{fffd}\"";
+    assert_says(&run_with(REPLACEMENT, "", check), 0, "");
+    assert_says(&run_with(r"\200", "", check), 1, "failed");
+    let snapshot = run_with(r"\200", r"\377", "snapshot one exec=\"sh print.sh {name}\"");
+    assert_says(&snapshot, 0, "s1: output of 1 line\n  a=\u{fffd}80\ns2: output of 1 line\n  a=\u{fffd}FF\n");
 }
 
 #[needs(ptrace)]
@@ -115,5 +173,5 @@ fn a_dump_that_hides_or_repeats_keys_does_not_pass_quietly() {
 fn a_fault_does_not_switch_off_the_check_of_responses() {
     let system = FILE_STORE.replace(" network", " agreement consensus network");
     let lines = "cluster servers=2 clients=1\nput c1 a 1\nstop s1\nget c1 a";
-    assert_says(&run(&file_store(), &format!("{system}\n{lines}\n")), 0, "`linearizable` check found a violation");
+    assert_says(&run(&file_store(), &format!("{system}\n{lines}\n")), 1, "`linearizable` check found a violation");
 }

@@ -67,7 +67,10 @@ fn an_excused_divergence_stays_a_gap_in_verify_all_unless_it_ends_with_the_fault
     let script = |protocol| {
         format!("cluster servers=3 clients=1 protocol={protocol}\nloss s1,s2 s3 100%\nput c1 a 1\nverify all\n")
     };
-    assert_eq!(verdict_and_last_gap(&script("gossip")), (Verdict::Undecided, Some(GapKind::Inconclusive)));
+    let before_a_line = script("gossip") + "get c1 a\n";
+    assert_eq!(verdict_and_last_gap(&before_a_line), (Verdict::Undecided, Some(GapKind::Inconclusive)));
+    // As the last line, the check ends the loss.
+    assert_eq!(verdict_and_last_gap(&script("gossip")), (Verdict::Passed, None));
     // `progress` clears the loss, and sees the servers converge.
     assert_eq!(verdict_and_last_gap(&script("raft")), (Verdict::Passed, None));
 }

@@ -27,7 +27,7 @@ fn a_check_without_evidence_is_undecided() {
 fn an_excused_violation_is_undecided() {
     let lossy = "cluster servers=2 clients=1\nloss s1 s2 100%\nput c1 a 1\n";
     for check in ["converged", "all"] {
-        assert_says(&output_in_memory(&format!("{lossy}! verify {check}\n")), 5, "this is inconclusive because");
+        assert_says(&output_in_memory(&format!("{lossy}! verify {check}\nheal\n")), 5, "this is inconclusive because");
     }
     let wiped =
         "cluster servers=1 clients=1\nput c1 a 1\nkill s1\ndisk s1 wipe\nrestart s1\njoinClient c2 s1\nget c2 a\n";

@@ -34,7 +34,13 @@ const ROWS: [Row; 12] = [
         words: "race detector",
         ..SOUND
     },
-    Row { kind: GapKind::NoEffect, before: "kill s1\npause s1\nrestart s1", code: 5, words: "cannot be paused", ..SOUND },
+    Row {
+        kind: GapKind::NoEffect,
+        before: "kill s1\npause s1\nrestart s1",
+        code: 5,
+        words: "cannot be paused",
+        ..SOUND
+    },
     Row {
         kind: GapKind::NoEvidence,
         after: "snapshot end parts=output",

@@ -26,7 +26,11 @@ fn run(lines: &str) -> Outcome {
 fn assert_verdicts(lines: &str, by_default: Verdict, with_denied_warnings: Verdict) {
     let outcome = run(lines);
     let reported = outcome.reported.clone();
-    assert_eq!((outcome.verdict, outcome.deny_warnings().verdict), (by_default, with_denied_warnings), "{lines}\n{reported}");
+    assert_eq!(
+        (outcome.verdict, outcome.deny_warnings().verdict),
+        (by_default, with_denied_warnings),
+        "{lines}\n{reported}"
+    );
 }
 
 #[test]

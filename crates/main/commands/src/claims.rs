@@ -20,7 +20,7 @@ use crate::explanation::FailureSubject;
 use crate::inspection::{Inspected, first_lines, group_equal, inspect, inspect_all, names, quoted};
 use crate::printed_state::{printed_leader, printed_lines};
 use crate::state::{Experiment, NamedOperation};
-use crate::system::{States, read_chain_lengths, read_chains, read_one, read_sorted_stores, read_stores};
+use crate::system::{StateView, States, read_chain_lengths, read_chains, read_one, read_sorted_stores, read_stores};
 use splitbrain_orchestrator::RunError;
 
 /// What a claim has found if one of its roles matches nobody.
@@ -136,25 +136,35 @@ pub fn check_claim(
         },
         Claim::StoresEqual(_) => {
             let stores = read_sorted_stores(experiment, &servers_of(experiment, named))?;
-            warn_of_empty_dumps(experiment, &stores, "store")?;
+            warn_of_empty_dumps(experiment, &stores, StateView::Store)?;
             Ok(experiment.settings.services.describe(|| check_equal(stores, "store", differing_keys, "key")))
         }
         Claim::ChainsEqual(_) => {
             let chains = read_chains(experiment, &servers_of(experiment, named))?;
-            warn_of_empty_dumps(experiment, &chains, "chain")?;
+            warn_of_empty_dumps(experiment, &chains, StateView::Chain)?;
             Ok(experiment.settings.services.describe(|| check_equal(chains, "chain", differing_blocks, "line")))
         }
     }
 }
 
 /// Warns if all dumps are equal only because they show nothing, as those of a wrong command do.
-fn warn_of_empty_dumps<T>(experiment: &mut Experiment, dumps: &States<Vec<T>>, part: &str) -> Result<(), RunError> {
+fn warn_of_empty_dumps<T>(
+    experiment: &mut Experiment,
+    dumps: &States<Vec<T>>,
+    view: StateView,
+) -> Result<(), RunError> {
     let is_empty = |dump: &Inspected<Vec<T>>| matches!(dump, Inspected::Shown(entries) if entries.is_empty());
     if !experiment.settings.is_sampled() || dumps.is_empty() || !dumps.iter().all(|(_, dump)| is_empty(dump)) {
         return Ok(());
     }
+    // With an acknowledged write, a further one can test the dumps.
+    if experiment.has_acknowledged_write() || experiment.dumps.has_had_entry(view) {
+        return Ok(());
+    }
+    let part = view.word();
     let message = format!("every server has shown an empty {part}; write first, or correct how the {part} is read");
-    experiment.report(Finding::new(Code::EmptyDumps, message))
+    let code = if experiment.has_other_writers { Code::DumpLacksWrites } else { Code::EmptyDumps };
+    experiment.report(Finding::new(code, message))
 }
 
 /// Returns whether a claim holds now, or `None` if this cannot be determined. Stores and chains are compared by

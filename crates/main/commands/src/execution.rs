@@ -39,15 +39,12 @@ fn execute_command(experiment: &mut Experiment, statement: &Statement) -> Result
     if experiment.settings.compares_outputs && is_fault && facts.joins.is_none() {
         experiment.cluster.note_fault_for_consoles();
     }
-    if let Some(reads) = &mut experiment.final_reads {
-        reads.has_later_fault |= is_fault && !only_heals(statement) && statement.command.name != "restart";
-    }
-    // Without further writes, correct servers may differ after a fault in how much they know to be committed.
-    if is_fault && !only_heals(statement) && experiment.consistency() == Consistency::Consensus {
-        experiment.final_comparison = None;
-    }
     if is_fault {
         experiment.sessions.note_fault();
+    }
+    experiment.note_digests();
+    if facts.may_write_keys {
+        experiment.dumps.note_other_write();
     }
     experiment.has_other_writers |= facts.may_write_keys;
     if let Some(evidence) = experiment.evidence.as_ref().filter(|_| facts.may_write_keys) {

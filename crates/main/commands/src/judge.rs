@@ -15,7 +15,7 @@ mod unanswered;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub use checks::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
+pub use checks::{CheckOutcome, CheckViolation, Examined, RenderedViolation, UndecidedCause};
 pub use excuses::{ActiveFaults, CheckScope, Excuse, FailedAttempts, LinkFilter};
 pub use failures::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure};
 pub use finding_list::LineRole;
@@ -50,8 +50,6 @@ pub struct Judge {
     expects_wrong_data: bool,
     /// The findings that are no failures.
     others: FindingList,
-    /// Whether the commands that run now are not the script's.
-    ignores_gaps: bool,
     /// The lines of operations that were not answered in time although the script did not expect that.
     unanswered_lines: Vec<usize>,
     unacknowledged_workloads: u64,
@@ -220,17 +218,12 @@ impl Judge {
 
     /// Takes a [weighed](Self::weigh) gap or note. Returns whether it is new.
     pub fn add(&mut self, finding: &Finding) -> bool {
-        !self.ignores_gaps && self.others.add(finding)
+        self.others.add(finding)
     }
 
     /// Returns the findings that are no failures.
     pub fn gaps_and_notes(&self) -> &[Finding] {
         self.others.listed()
-    }
-
-    /// Drops gaps from now on, or takes them again. What `master` does after the script leaves no gap in the script.
-    pub fn ignore_gaps(&mut self, ignores: bool) {
-        self.ignores_gaps = ignores;
     }
 
     /// Forgets all gaps and notes but the first `count`.

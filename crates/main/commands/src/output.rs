@@ -26,13 +26,15 @@ pub struct PlainOutput {
     services: NamedServices,
     /// Whether it prints what programs print on their terminals.
     shows_terminals: bool,
+    /// Whether programs respond to a check, and not to a line of the script.
+    is_in_stage: bool,
 }
 
 impl PlainOutput {
     /// Creates an observer that prints to `sink`.
     #[must_use]
     pub fn new(sink: Sink, snapshots: SnapshotOutput) -> Self {
-        Self { sink, snapshots, services: NamedServices::default(), shows_terminals: true }
+        Self { sink, snapshots, services: NamedServices::default(), shows_terminals: true, is_in_stage: false }
     }
 
     /// Creates an observer for a script. If that describes a system, its output does not depend on what the programs
@@ -48,7 +50,7 @@ impl Observer for PlainOutput {
     fn observe(&mut self, _header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         match event {
             Event::Script(ScriptEvent::Printed { text }) => self.sink.line(text),
-            Event::Node(node, NodeEvent::Printed { text }) if self.shows_terminals => {
+            Event::Node(node, NodeEvent::Printed { text }) if self.shows_terminals && !self.is_in_stage => {
                 self.sink.line(console_line(&self.services.name_of(*node), text))
             }
             Event::Script(ScriptEvent::Snapshot { text, .. }) => match self.snapshots {
@@ -57,6 +59,10 @@ impl Observer for PlainOutput {
             },
             // Flushed after each command, so that a program behind a pipe gets its output before the next command runs.
             Event::Script(ScriptEvent::Settled) | Event::Stopped { .. } | Event::End { .. } => self.sink.flush(),
+            Event::Script(event @ (ScriptEvent::Stage { .. } | ScriptEvent::Command { .. })) => {
+                self.is_in_stage = matches!(event, ScriptEvent::Stage { .. });
+                Ok(())
+            }
             Event::Script(ScriptEvent::ServiceNamed(service)) => {
                 self.services.add(service);
                 Ok(())

@@ -19,7 +19,7 @@ use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Observer, ScriptEvent, Sink, Trace};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::{Consistency, Protocol};
-use splitbrain_script::{Diagnostic, Nested, Phase};
+use splitbrain_script::{Claim, Diagnostic, Nested, Phase};
 
 use crate::check::{check_arguments, check_command, needs_leader};
 use crate::command::Statement;
@@ -49,6 +49,16 @@ pub enum CommandProgress {
         /// The virtual time that has passed in the command.
         after: Span,
     },
+}
+
+/// What follows a command.
+#[derive(Clone, Copy)]
+enum Sequel<'s> {
+    Command(&'s Statement),
+    /// The script ends.
+    Nothing,
+    /// The commands come one by one, as at the prompt.
+    Unknown,
 }
 
 /// A call that has changed a run.
@@ -165,8 +175,15 @@ impl Runner {
         }
         for statement in statements.iter().flat_map(Statement::and_nested) {
             statement.action.prepare(&mut experiment.settings);
+            if let Some((_, operation)) = statement.action.operation() {
+                experiment.settings.note_key(&operation.key().to_string());
+            }
+            let facts = statement.action.facts();
+            if let Some(Claim::Get { key, .. } | Claim::Store { key, .. }) = facts.claim {
+                experiment.settings.note_key(key);
+            }
             // A `run` line may precede the seed, and the trace begins with both.
-            if let Some(seed) = statement.action.facts().seed {
+            if let Some(seed) = facts.seed {
                 experiment.set_seed(seed);
             }
             // Responses are checked at the end of the run, if no command does that.
@@ -243,7 +260,15 @@ impl Runner {
     /// # Errors
     /// If the run cannot continue.
     pub fn run(&mut self, statement: &Statement) -> Result<(), RunError> {
-        self.perform(statement, |runner, statement| runner.run_followed_by(statement, None))
+        self.perform(statement, |runner, statement| runner.run_followed_by(statement, Sequel::Unknown))
+    }
+
+    /// Does what [`run`](Self::run) does, for the last command of a script. A `verify all` then ends all faults.
+    ///
+    /// # Errors
+    /// If the run cannot continue.
+    pub fn run_last(&mut self, statement: &Statement) -> Result<(), RunError> {
+        self.perform(statement, |runner, statement| runner.run_followed_by(statement, Sequel::Nothing))
     }
 
     /// Executes a command as [`run`](Self::run) does, and lets Ctrl-C end it if it waits. Operations and workloads that
@@ -283,14 +308,14 @@ impl Runner {
         Ok(CommandProgress::Cancelled { after: now - begin })
     }
 
-    /// Executes a command, and then everything that is due at the same instant. `next` is the following command, if it
-    /// is known: consecutive `async` commands may be settled together.
-    fn run_followed_by(&mut self, statement: &Statement, next: Option<&Statement>) -> Result<(), RunError> {
+    /// Executes a command, and then everything that is due at the same instant.
+    fn run_followed_by(&mut self, statement: &Statement, sequel: Sequel<'_>) -> Result<(), RunError> {
         let phase = statement.command.phase;
         if phase == Phase::End {
             return Ok(());
         }
         self.experiment.note_origin(statement);
+        self.experiment.reports.is_last_line = matches!(sequel, Sequel::Nothing);
         // In a fault period, a search puts its own commands between the script's.
         if !statement.action.facts().may_precede_expected_exit && !self.experiment.fault_periods.is_open {
             report_held_exits(&mut self.experiment)?;
@@ -308,12 +333,12 @@ impl Runner {
         } else {
             self.experiment.begin_command(statement)?;
         }
-        self.execute_and_settle(statement, next)
+        self.execute_and_settle(statement, sequel)
     }
 
     /// Executes a command whose beginning is recorded. Waits first for the leader that it needs, and afterwards for its
     /// immediate effects.
-    fn execute_and_settle(&mut self, statement: &Statement, next: Option<&Statement>) -> Result<(), RunError> {
+    fn execute_and_settle(&mut self, statement: &Statement, sequel: Sequel<'_>) -> Result<(), RunError> {
         let _wait = self.cluster().interruption().begin_wait(|| {
             let text = statement.canonical_without_may();
             format!("`{}` ({}:{})", Quoted::new(text.as_bytes()), self.script_name, statement.place.line)
@@ -339,7 +364,8 @@ impl Runner {
         // In a real-time run, consecutive `async` commands are settled together, so that their clients work at
         // the same time. Every other command finds all earlier operations begun.
         let begins_operation = |statement: &Statement| statement.command.nested == Some(Nested::Operation);
-        let is_one_of_several = begins_operation(statement) && next.is_some_and(begins_operation);
+        let is_one_of_several =
+            begins_operation(statement) && matches!(sequel, Sequel::Command(next) if begins_operation(next));
         if !(is_one_of_several && self.experiment.cluster.may_delay_events()) {
             settle(&mut self.experiment)?;
         }

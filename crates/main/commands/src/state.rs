@@ -48,7 +48,7 @@ pub use node_commands::{
     CommandEnd, CommandSpec, CommandTicket, EndedCommand, NodeCommands, StartedCommands, cached_test_gap,
 };
 pub use operations::{NamedOperation, OperationCommand, OperationTicket, PendingOperations, Requirement};
-pub use read_back::{PlannedRead, ReadBack};
+pub use read_back::{PlannedRead, ReadBack, Retries};
 pub use reports::{BufferedOutput, CommandName, CommandOutput, ExpectedFailure};
 pub use restarts::PolicyRestarts;
 pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, ServerCondition, is_random};
@@ -60,9 +60,10 @@ pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workload
 use splitbrain_checker::history::Moment;
 use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
-use splitbrain_core::trace::{Event, Problem, ScriptEvent};
+use splitbrain_core::fault::UnusedFault;
+use splitbrain_core::trace::{Event, ScriptEvent};
 use splitbrain_core::wire::control::Control;
-use splitbrain_core::wording::{CommandFailure, RunWarning};
+use splitbrain_core::wording::{CommandFailure, NoEffect, RunWarning};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::WhenCondition;
 
@@ -70,8 +71,9 @@ use crate::command::Statement;
 use crate::judge::Judge;
 use crate::state::compared_outputs::ComparedOutputs;
 use crate::state::reports::Reports;
+use crate::system::{DumpFacts, ReadingCaller};
 use splitbrain_orchestrator::{
-    RequestKinds, RunError, SentMessages, ServerProgram, SimulatedCluster, StartConfig, SystemPart, WatchId,
+    RequestKinds, RunError, SentMessages, ServerProgram, SimulatedCluster, StartConfig, WatchId,
 };
 use splitbrain_proxy::FaultId;
 
@@ -121,12 +123,8 @@ pub struct Experiment {
     pub reports: Reports,
     pub judge: Judge,
     pub gap_output: GapOutput,
-    /// The `verify all` that has left writes to be read back after the script.
-    pub final_reads: Option<FinalReads>,
-    /// The `verify all` that has left it to the end of the script to compare the recovered servers.
-    pub final_comparison: Option<CommandName>,
-    /// The parts that a console has shown without a pattern for their end, each with the first line that asked for it.
-    pub dumps_without_end: BTreeMap<SystemPart, usize>,
+    pub dumps: DumpFacts,
+    pub reading_caller: Option<ReadingCaller>,
     /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
     origins: BTreeMap<(usize, String), (Box<str>, usize)>,
     pub hints: Hints,
@@ -136,36 +134,6 @@ pub struct Experiment {
     /// The last `run` line, until a node starts with its program.
     pub unused_run: Option<UnusedRun>,
     has_begun: bool,
-}
-
-/// The part of a `verify all` that runs after the script, where no line can notice it.
-pub struct FinalReads {
-    pub command: Option<CommandName>,
-    /// What the stores have shown at that command.
-    pub inspected: InspectedWrites,
-    /// The end of the history at the first `verify all` that could not confirm the writes.
-    pub unconfirmed_at: Option<u64>,
-    /// Whether a later command has injected a fault or added a server.
-    pub has_later_fault: bool,
-}
-
-/// What the stores of the servers say about the acknowledged writes.
-pub enum InspectedWrites {
-    /// All stores have all of them.
-    Present,
-    /// All stores lack this one.
-    Lacking(LostWrite),
-    /// The stores differ, or not all of them could be inspected.
-    Unknown,
-}
-
-/// An acknowledged write that a store lacks.
-pub struct LostWrite {
-    /// The canonical text of its key.
-    pub key: String,
-    /// The number of writes of that key so far. A later one can hide the loss.
-    pub writes: usize,
-    pub problem: Box<Problem>,
 }
 
 /// A `run` line whose program no node has started.
@@ -261,6 +229,21 @@ impl Experiment {
         self.set_current(Some((statement.place.line, text)));
         self.reports.details = None;
         Ok(())
+    }
+
+    /// Records in the trace that a check begins a step of its own.
+    pub fn begin_stage(&mut self, text: &str) -> Result<(), RunError> {
+        self.cluster.record(ScriptEvent::Stage { text })
+    }
+
+    /// Drops the `when` commands whose condition was never true, and returns them as faults without effect.
+    pub fn take_unused_conditions(&mut self) -> Vec<UnusedFault> {
+        let unused = |when: PendingWhen| {
+            let unused =
+                UnusedFault::new(when.statement.place.line, "when", NoEffect::NeverTrue(when.condition.to_string()));
+            UnusedFault { is_optional: when.statement.is_optional, ..unused }
+        };
+        std::mem::take(&mut self.conditions).into_values().map(unused).collect()
     }
 
     /// Sets the seed that the script chooses, unless the command line has one or the run has begun.

@@ -7,6 +7,9 @@
 //! Deliberately missing: operations. `state/sessions.rs` and the built-in clients perform those.
 
 mod dump_ends;
+mod dump_facts;
+mod key_reads;
+mod reading;
 mod replies;
 mod sampling;
 
@@ -18,6 +21,9 @@ use splitbrain_orchestrator::{RunError, ShownBlock, SimulatedCluster, SystemPart
 use crate::inspection::{Inspected, StoreEntries, inspect};
 use crate::state::Experiment;
 pub use dump_ends::check_ends_of_dumps;
+pub use dump_facts::{Doubt, DumpFacts, StateView};
+pub use key_reads::{KeyReads, ReadError, ReadingCaller, read_keys};
+pub use reading::{Readers, read_back};
 use replies::Reply;
 pub use replies::SampledRole;
 pub use sampling::PollPauses;
@@ -27,7 +33,17 @@ pub type States<T> = Vec<(NodeName, Inspected<T>)>;
 
 /// Reads the stores of servers, each in the server's own order.
 pub fn read_stores(experiment: &mut Experiment, servers: &[NodeName]) -> Result<States<Vec<(Value, Value)>>, RunError> {
-    read(experiment, servers, SystemPart::Store, SimulatedCluster::inspect_store, Reply::into_store)
+    let stores = read(experiment, servers, SystemPart::Store, SimulatedCluster::inspect_store, Reply::into_store)?;
+    note_dumps(experiment, StateView::Store, &stores, |(key, value)| format!("{key} {value}"));
+    Ok(stores)
+}
+
+fn note_dumps<T>(experiment: &mut Experiment, view: StateView, states: &States<Vec<T>>, text_of: fn(&T) -> String) {
+    for (server, state) in states {
+        if let Inspected::Shown(entries) = state {
+            experiment.note_dump(view, *server, || entries.iter().map(text_of).collect());
+        }
+    }
 }
 
 /// Reads the stores of servers, each sorted by key.
@@ -45,7 +61,9 @@ fn sort_by_key(store: Vec<(Value, Value)>) -> StoreEntries {
 
 /// Reads the committed blocks of servers.
 pub fn read_chains(experiment: &mut Experiment, servers: &[NodeName]) -> Result<States<Vec<ShownBlock>>, RunError> {
-    read(experiment, servers, SystemPart::Chain, SimulatedCluster::inspect_chain, Reply::into_chain)
+    let chains = read(experiment, servers, SystemPart::Chain, SimulatedCluster::inspect_chain, Reply::into_chain)?;
+    note_dumps(experiment, StateView::Chain, &chains, ShownBlock::to_string);
+    Ok(chains)
 }
 
 /// The chains and the stores of some servers.
@@ -78,6 +96,10 @@ pub fn read_whole_states(experiment: &mut Experiment, servers: &[NodeName]) -> R
 
 /// Reads the numbers of the committed blocks of servers.
 pub fn read_chain_lengths(experiment: &mut Experiment, servers: &[NodeName]) -> Result<States<u64>, RunError> {
+    if experiment.settings.is_sampled() {
+        let chains = read_chains(experiment, servers)?;
+        return Ok(chains.into_iter().map(|(server, chain)| (server, chain.map(|it| it.len() as u64))).collect());
+    }
     read(experiment, servers, SystemPart::Chain, chain_length, |reply| Ok(reply.into_chain()?.len() as u64))
 }
 

@@ -51,6 +51,10 @@ impl Transcript {
                 let members: Vec<_> = service.members().map(|(name, server)| format!("{server} is {name}")).collect();
                 self.detail('=', members.join(", "))
             }
+            ScriptEvent::Stage { text } => {
+                self.conclude()?;
+                self.detail('~', text)
+            }
             ScriptEvent::Settled => self.conclude(),
             ScriptEvent::Printed { text } | ScriptEvent::Answered { text } => self.detail('|', text),
             ScriptEvent::Snapshot { text, .. } if self.snapshots == SnapshotOutput::Printed => self.details('|', text),

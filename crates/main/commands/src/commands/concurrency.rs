@@ -11,10 +11,10 @@ use splitbrain_script::{
 use crate::command::{Command, CommandFacts, Statement};
 use crate::commands::expected_results::{require, requirement_of};
 use crate::commands::operations::{
-    await_answer, await_next, explain_failed_write, has_failed, operation_command, report_answer, submit,
+    await_answer, await_pending_operations, explain_failed_write, has_failed, operation_command, report_answer, submit,
 };
 use crate::commands::programs::{Exec, await_end, report_commands, report_failure};
-use crate::execution::{execute, run_triggered_commands, settle};
+use crate::execution::{execute, run_triggered_commands};
 use crate::roles::resolve_roles;
 use crate::state::{
     BufferedOutput, Experiment, NamedOperation, OperationCommand, OperationTicket, PendingWhen, Requirement,
@@ -309,14 +309,7 @@ pub fn check_repeated_role(statement: &Statement) -> Option<Diagnostic> {
 /// Lets time pass until every operation has ended. Warns if the script never awaited the value of a `get`, or a write
 /// that failed.
 pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
-    settle(experiment)?;
-    while let Some(last) = experiment.operations.last_of_first_client() {
-        while experiment.operations.answer(last).is_none() {
-            await_next(experiment, last)?;
-        }
-        // The answer may trigger a `when` command that starts another operation.
-        settle(experiment)?;
-    }
+    await_pending_operations(experiment)?;
     let mut unawaited = Vec::new();
     let mut at_nodes = Vec::new();
     for (name, operation) in std::mem::take(&mut experiment.operations.named) {

@@ -30,7 +30,7 @@ mod links;
 pub(super) mod load;
 mod messages;
 pub(super) mod networks;
-mod operations;
+pub mod operations;
 mod partitions;
 mod pauses;
 pub(super) mod programs;

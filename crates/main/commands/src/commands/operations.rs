@@ -9,7 +9,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments, without_punctuation};
 
 use crate::command::{Command, Statement};
-use crate::execution::{advance, advance_or_idle, collect_answers, with_nodes_ahead};
+use crate::execution::{advance, advance_or_idle, collect_answers, settle, with_nodes_ahead};
 use crate::inspection::quoted;
 use crate::state::{BufferedOutput, Experiment, OperationCommand, OperationTicket};
 use splitbrain_orchestrator::RunError;
@@ -234,6 +234,19 @@ pub fn await_answer_until(
             return Ok(None);
         }
     }
+}
+
+/// Lets time pass until no client has an operation. Their answers stay for those who wait for them.
+pub fn await_pending_operations(experiment: &mut Experiment) -> Result<(), RunError> {
+    settle(experiment)?;
+    while let Some(last) = experiment.operations.last_of_first_client() {
+        while experiment.operations.answer(last).is_none() {
+            await_next(experiment, last)?;
+        }
+        // The answer may trigger a `when` command that starts another operation.
+        settle(experiment)?;
+    }
+    Ok(())
 }
 
 /// Runs the next event. There must be one before the deadline of the client's current operation, because the client has

@@ -28,11 +28,12 @@ use splitbrain_script::{
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement, SystemNeed};
 use crate::commands::dumps::dump_all;
+use crate::commands::verification::rely_on_dumps;
 use crate::inspection::{Inspected, StoreEntries, describe_block, group_equal, names};
 use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_targets;
 use crate::state::{CommandOutput, Experiment};
-use crate::system::{States, WholeStates, read_chains, read_sorted_stores, read_whole_states};
+use crate::system::{StateView, States, WholeStates, read_chains, read_sorted_stores, read_whole_states};
 use splitbrain_orchestrator::{NodeSpec, RunError, ShownBlock, SystemPart};
 
 arguments! {
@@ -132,7 +133,8 @@ impl Snapshot {
         let parts = self.parts.clone().unwrap_or_else(|| usual_parts(experiment, servers));
 
         let text = snapshot_of(experiment, servers, &parts)?;
-        let gap = if text.has_state {
+        rely_on_dumps(experiment, &text.views)?;
+        let gap = if !text.views.is_empty() {
             None
         } else if parts.contains(&SnapshotPart::Output) && !servers.is_empty() {
             missing_output(experiment, servers)?
@@ -341,8 +343,8 @@ fn describe_entries(store: &StoreEntries) -> Vec<String> {
 struct SnapshotText {
     services: NamedServices,
     lines: Vec<String>,
-    /// Whether a server has shown its store or its chain, even an empty one.
-    has_state: bool,
+    /// What servers have shown of their state, even if it was empty.
+    views: Vec<StateView>,
     /// Whether a dump has failed, which was reported.
     has_failed: bool,
     /// Servers whose state cannot be read, with the reason.
@@ -368,7 +370,12 @@ impl SnapshotText {
             let names = self.services.describe(|| names(&servers));
             match held {
                 Inspected::Shown(held) => {
-                    self.has_state |= part != SnapshotPart::Output;
+                    let view = match part {
+                        SnapshotPart::Store => Some(StateView::Store),
+                        SnapshotPart::Chain | SnapshotPart::Hashes => Some(StateView::Chain),
+                        SnapshotPart::Output => None,
+                    };
+                    self.views.extend(view.filter(|view| !self.views.contains(view)));
                     let lines = in_words(&held);
                     let what = match lines.len() {
                         0 => format!("empty {}", part.word()),

@@ -22,6 +22,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, Statement, SystemNeed};
+use crate::commands::verification::rely_on_dumps;
 use crate::execution::{advance, run_triggered_commands, settle, wait};
 use crate::judge::CheckOutcome;
 use crate::state::Experiment;
@@ -56,11 +57,7 @@ impl Command for Stabilize {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let limit = experiment.convergence_limit();
-        let Stabilized { components, difference, are_dumps_empty } = let_servers_agree(experiment, limit)?;
-        if are_dumps_empty && !experiment.operations.written.is_empty() {
-            let message = "`stabilize` found every server empty, although a write was acknowledged; correct how the state is read";
-            experiment.report(Finding::new(Code::DumpLacksWrites, message))?;
-        }
+        let Stabilized { components, difference, .. } = let_servers_agree(experiment, limit)?;
         let outcome = match difference {
             Some(difference) => describe_failure(experiment, &components, limit, difference).into(),
             None => describe_agreement(experiment, &components),
@@ -68,6 +65,9 @@ impl Command for Stabilize {
         if components.is_empty() && matches!(outcome, CheckOutcome::NotApplicable(_)) {
             let message = "`stabilize` had nothing to compare: no server is running";
             experiment.report(Finding::new(Code::NothingToStabilize, message))?;
+        }
+        if matches!(outcome, CheckOutcome::Held(_)) {
+            rely_on_dumps(experiment, &experiment.compared_views())?;
         }
         experiment.conclude("stabilize", outcome)?;
         end_rounds(experiment, &components)

@@ -6,18 +6,16 @@ mod all;
 mod answers;
 mod availability;
 mod chains;
+mod dump_evidence;
 mod durability;
 mod events;
-mod final_comparison;
-mod final_reads;
 mod lost_writes;
 mod negation;
+mod read_back;
 mod recovery;
-mod review;
 
 pub use answers::check_remaining_responses;
-pub use final_comparison::compare_recovered_servers;
-pub use final_reads::read_back;
+pub use dump_evidence::{rely_on_dumps, test_doubtful_dumps};
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
 use splitbrain_checker::workload::has_only_failed_reads;
@@ -243,8 +241,9 @@ impl Command for Verify {
                       `stabilize`, which waits for the servers to reach the same state. `verify progress` first clears \
                       network and disk faults, cancels scheduled crashes, restarts dead servers and resumes paused \
                       servers. In the `available` and `progress` checks, each client writes and then reads a key of \
-                      its own (`verify/C` for client C). Both operations must complete within 20 election timeouts. To \
-                      assert that a property is violated, write `! verify CHECK`.",
+                      its own (`verifyc1` for c1; on built-in servers `verify/c1`). Both operations must complete within 20 election timeouts. \
+                      `verify all` also reads the written keys back from every server. As the last line, it first ends \
+                      all faults. It prints its results only when it has finished. To assert that a property is violated, write `! verify CHECK`.",
             glossary: CHECKS.iter().map(|check| (check.name, check.summary)).chain([all]).collect(),
             example: "verify linearizable",
             scripts: &[
@@ -305,6 +304,14 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
                 experiment.report(Finding::new(Code::ComparedOneServer, message))?;
             }
             let description = format!("{}; the run had {}", examined.description(), evidence.notes().exercised());
+            let compares_state = [recovery::CONVERGED, CHAINS].contains(&check.name);
+            if compares_state
+                && read_back::Occasion::of(experiment).is_last
+                && !test_doubtful_dumps(experiment, true)?.is_empty()
+            {
+                let reason = "the state that the servers show is no evidence".to_owned();
+                return conclude(experiment, check.name, PropertyOutcome::NotApplicable(reason));
+            }
             PropertyOutcome::Held(examined).described_as(description)
         }
         // The script has asked for this very check, so it cannot pass without it.
@@ -319,6 +326,10 @@ impl RunCheck {
     fn evaluate(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
         experiment.judge.begin_check();
         let outcome = (self.evaluate)(experiment, evidence)?;
+        Ok(self.weigh(experiment, evidence, outcome))
+    }
+
+    fn weigh(&self, experiment: &mut Experiment, evidence: &Evidence, outcome: PropertyOutcome) -> PropertyOutcome {
         answers::note_coverage(experiment, evidence, self.name, &outcome);
         match &outcome {
             PropertyOutcome::Held(_) => {
@@ -326,12 +337,12 @@ impl RunCheck {
             }
             PropertyOutcome::Violated(violation) => {
                 if self.needs_disks && experiment.has_lost_disks() && !violation.precedes_damage {
-                    return Ok(excuse_by_damaged_disks(violation));
+                    return excuse_by_damaged_disks(violation);
                 }
             }
             PropertyOutcome::Undecided(_) | PropertyOutcome::NotApplicable(_) => {}
         }
-        Ok(outcome)
+        outcome
     }
 }
 

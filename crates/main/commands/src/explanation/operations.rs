@@ -5,7 +5,7 @@ use splitbrain_core::wire::{Completion, ErrorCode};
 
 use crate::explanation::facts::{Explainer, FailureSubject};
 use crate::explanation::faults;
-use crate::explanation::journal::{LATEST_EVENT, OperationEnd, OperationRecord, shown};
+use crate::explanation::journal::{OperationEnd, OperationRecord, shown};
 
 impl Explainer<'_> {
     /// Returns the lines that explain the subject of a failure.
@@ -89,10 +89,5 @@ impl Explainer<'_> {
             return Vec::new();
         }
         vec![faults::describe_period(injected, first, last)]
-    }
-
-    /// Returns all faults of the run, if it had any.
-    pub fn describe_all_faults(&self) -> Vec<String> {
-        Vec::from_iter(faults::describe_all(self.journal, LATEST_EVENT))
     }
 }

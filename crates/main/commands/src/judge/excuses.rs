@@ -118,6 +118,16 @@ impl ActiveFaults {
         self.link_excuse(FailedAttempts::Many, &|from, to| from.is_server() || to.is_server()).is_some()
     }
 
+    /// Returns whether a fault may lose or hold a message between two nodes.
+    pub fn separates(&self, one: NodeName, other: NodeName) -> bool {
+        self.link_excuse(FailedAttempts::One, &|from, to| [(one, other), (other, one)].contains(&(from, to))).is_some()
+    }
+
+    /// Returns a fault that may lose or hold a message between two servers.
+    pub fn separation_of_servers(&self) -> Option<Excuse> {
+        self.link_excuse(FailedAttempts::One, &|from, to| from.is_server() && to.is_server())
+    }
+
     /// Returns a fault that may keep the adapters at these client nodes from responding.
     pub fn adapter_excuse(&self, nodes: &[NodeName]) -> Option<Excuse> {
         if let Some(node) = nodes.iter().find(|node| !self.running.contains(node)) {

@@ -1,19 +1,17 @@
 //! Ends a run: waits for what the script has left unfinished, reports the last gaps, and stops the nodes.
 
 use splitbrain_core::base::Verdict;
-use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::finding::{Code, Finding};
-use splitbrain_core::wording::NoEffect;
 
 use crate::commands::concurrency::{end_operations, run_block};
 use crate::commands::health::recover_from_intercepts;
-use crate::commands::verification::{check_remaining_responses, compare_recovered_servers, read_back};
+use crate::commands::verification::{check_remaining_responses, test_doubtful_dumps};
 use crate::commands::workloads::finish_workload;
 use crate::execution::{await_compared_outputs, await_consoles, report_held_exits, wait};
 use crate::final_gaps::report_final_gaps;
 use crate::inspection::names;
 use crate::run::Runner;
-use crate::state::{Experiment, PendingWhen, PolicyRestarts};
+use crate::state::{Experiment, PolicyRestarts};
 use crate::system::check_ends_of_dumps;
 use splitbrain_orchestrator::RunError;
 
@@ -45,9 +43,10 @@ impl Runner {
         warn_of_unanswered_init(experiment)?;
         experiment.report_last_gaps()?;
         check_remaining_responses(experiment)?;
-        read_back(experiment)?;
-        compare_recovered_servers(experiment)?;
-        check_ends_of_dumps(experiment)?;
+        if experiment.judge.failures().is_empty() {
+            check_ends_of_dumps(experiment)?;
+            test_doubtful_dumps(experiment, true)?;
+        }
         // An undecided run has saved no stacks yet, and a process may have crashed since the last finding.
         if self.verdict() != Verdict::Passed {
             self.experiment.print_stacks("", false);
@@ -101,20 +100,10 @@ fn await_restarted_servers(experiment: &mut Experiment) -> Result<(), RunError> 
 
 /// Warns of faults and `when` commands without effect, in the order of their lines.
 fn warn_of_unused_faults(experiment: &mut Experiment) -> Result<(), RunError> {
-    let mut unused = unused_conditions(experiment);
+    let mut unused = experiment.take_unused_conditions();
     unused.extend(experiment.cluster.unused_faults());
     unused.sort_by_key(|unused| unused.line);
     experiment.warn_of_unused(unused)
-}
-
-/// Returns a warning for each `when` command whose condition was never true.
-fn unused_conditions(experiment: &Experiment) -> Vec<UnusedFault> {
-    let unused = |when: &PendingWhen| {
-        let unused =
-            UnusedFault::new(when.statement.place.line, "when", NoEffect::NeverTrue(when.condition.to_string()));
-        UnusedFault { is_optional: when.statement.is_optional, ..unused }
-    };
-    experiment.conditions.values().map(unused).collect()
 }
 
 fn warn_of_unanswered_init(experiment: &mut Experiment) -> Result<(), RunError> {

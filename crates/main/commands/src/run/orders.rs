@@ -21,8 +21,8 @@ use crate::judge::CheckOutcome;
 use crate::membership::check_join;
 use crate::order_parser::OrderParser;
 use crate::printing::print_lines;
-use crate::run::Runner;
 use crate::run::options::OnFinding;
+use crate::run::{Runner, Sequel};
 use crate::state::{CommandEnd, CommandTicket, EndedCommand, StartedCommands, cached_test_gap};
 
 /// Most orders take no virtual time, so a test that polls with them would never reach its timeout.
@@ -167,7 +167,7 @@ impl Runner {
             order.change_places(&|_| test.drive.place);
             order.origin = Some(format!("request {} of the test", test.requests).into());
             Self::prepare_experiment(&mut self.experiment, std::slice::from_ref(&order));
-            self.run_followed_by(&order, None)?;
+            self.run_followed_by(&order, Sequel::Unknown)?;
             if self.experiment.judge.failures_excused_by_crash() > excused_failures {
                 self.experiment.reports.fail_response("failed: a server has crashed at a disk call");
             }

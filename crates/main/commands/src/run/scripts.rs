@@ -4,11 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Observer, Sink};
+use splitbrain_script::Phase;
 
 use crate::command::{Script, Statement};
-use crate::run::Runner;
+use crate::judge::ProgramFailure;
 use crate::run::options::{OnFinding, RunOptions};
 use crate::run::outcome::ScriptOutcome;
+use crate::run::{Runner, Sequel};
 use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram};
 
@@ -74,20 +76,32 @@ impl Runner {
             if index == unseen {
                 unseen += self.start_together(&statements[index..]).max(1);
             }
-            let next = statements.get(index + 1);
-            self.run_followed_by(statement, next)?;
-            if self.on_finding == OnFinding::SkipRest
-                && self.has_findings()
-                && let Some(next) = next
+            let next = statements.get(index + 1).filter(|next| next.command.phase != Phase::End);
+            self.run_followed_by(statement, next.map_or(Sequel::Nothing, Sequel::Command))?;
+            if let Some(next) = next
+                && let Some(reason) = self.reason_to_skip_rest()
             {
                 if let Some((err, script)) = self.experiment.error_output() {
                     let line = next.place.line;
-                    err.line(format_args!("stopped: {script}:{line}: skipping the rest of the script (--fail-fast)"))?;
+                    err.line(format_args!("stopped: {script}:{line}: skipping the rest of the script ({reason})"))?;
                 }
                 break;
             }
         }
         Ok(())
+    }
+
+    fn reason_to_skip_rest(&self) -> Option<&'static str> {
+        if self.on_finding == OnFinding::SkipRest && self.has_findings() {
+            return Some("--fail-fast");
+        }
+        // Later lines would only fail as a consequence, and bury the cause.
+        let Experiment { cluster, servers, judge, election_wait, .. } = &self.experiment;
+        let exits = judge.failures().iter().filter(|failure| failure.program == Some(ProgramFailure::Exited));
+        let have_all_exited = !election_wait.has_script_waited
+            && exits.count() >= servers.len().max(1)
+            && servers.iter().all(|server| !cluster.runs_program(*server));
+        (have_all_exited && !servers.is_empty()).then_some("all servers have exited at their start")
     }
 
     /// Starts the processes of several nodes at once, if `statements` begins with commands that each join a node.

@@ -23,6 +23,8 @@ pub struct Evidence {
     /// The operations on keys, and the number of the last log entry that they cover. They are computed again only if
     /// the log has grown.
     on_keys: Rc<RefCell<(u64, Rc<[Call]>)>>,
+    /// The events in which the reads of `verify all` began.
+    read_back: Rc<RefCell<BTreeSet<u64>>>,
     notes: Rc<RefCell<RunNotes>>,
 }
 
@@ -59,11 +61,26 @@ impl Evidence {
         let notes = Rc::<RefCell<RunNotes>>::default();
         cluster.add_observer_for_attempt(Box::new(writer));
         cluster.add_observer_for_attempt(Box::new(NoteTaker(Rc::clone(&notes))));
-        Self { log, on_keys: Rc::default(), notes }
+        Self { log, on_keys: Rc::default(), read_back: Rc::default(), notes }
     }
 
-    /// Returns the operations on keys, in the order in which they began.
+    /// Returns the operations on keys, in the order in which they began. The reads with which `verify all` has looked
+    /// for lost writes are left out: it has judged them, and later checks count only what the script knows of.
     pub fn operations(&self) -> Rc<[Call]> {
+        let all = self.operations_with_read_back();
+        let read_back = self.read_back.borrow();
+        if read_back.is_empty() {
+            return all;
+        }
+        all.iter().filter(|call| !read_back.contains(&call.event)).cloned().collect()
+    }
+
+    /// Notes that the call that begins in this event reads a write back.
+    pub fn note_read_back(&self, event: u64) {
+        self.read_back.borrow_mut().insert(event);
+    }
+
+    pub fn operations_with_read_back(&self) -> Rc<[Call]> {
         let (last, calls) = &mut *self.on_keys.borrow_mut();
         let log = self.log.borrow();
         if *last < log.last {
@@ -94,7 +111,7 @@ impl Evidence {
 
     /// Returns whether a server has got a request that is no operation on a key, and whose effect is therefore unknown.
     pub fn has_other_requests(&self) -> bool {
-        self.operations().len() < self.log.borrow().calls.len()
+        self.operations_with_read_back().len() < self.log.borrow().calls.len()
     }
 
     /// Returns whether a workload has sent a request.

@@ -172,7 +172,7 @@ impl Experiment {
     /// Returns the event in which the last acknowledged write of a key began, if a failed read has not found its value.
     pub(super) fn unseen_write(&self, subject: &FailureSubject) -> Option<u64> {
         let FailureSubject::Operation(index) = *subject else { return None };
-        if self.explanations.failures >= MAX_EXPLANATIONS || self.cluster.is_trace_concealed() {
+        if self.explanations.failures >= MAX_EXPLANATIONS {
             return None;
         }
         let journal = self.explanations.journal.as_ref()?.borrow();
@@ -205,14 +205,7 @@ impl Experiment {
     fn explain_with(&self, explain: impl FnOnce(&Self, &RunJournal) -> Vec<String>) -> Vec<String> {
         let Some(journal) = &self.explanations.journal else { return Vec::new() };
         let journal = journal.borrow();
-        self.settings.services.describe(|| {
-            // The journal does not see what the trace conceals.
-            if self.cluster.is_trace_concealed() {
-                self.explainer(&journal, None).describe_all_faults()
-            } else {
-                explain(self, &journal)
-            }
-        })
+        self.settings.services.describe(|| explain(self, &journal))
     }
 
     /// Returns the explainer for the operation with this index, or for none.

@@ -1,9 +1,9 @@
-//! Decides which key is read from which server, and when, as a workload reads its writes back.
+//! Decides which key is read from which server, and when, as writes are read back.
 //!
 //! Each server is asked for each key, and again after a failure, since it may still be recovering. A key is read at
 //! most `1 + RETRIES` times from a server, so the cost is linear in the keys.
 //!
-//! Deliberately missing: sending and waiting, which `commands/workloads/final_requests.rs` does.
+//! Deliberately missing: sending and waiting, which `system/reading.rs` does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,8 +24,27 @@ pub struct ReadBack {
     servers: BTreeMap<NodeName, ServerReads>,
     /// For each key, whether any server has answered for it.
     is_read: Vec<bool>,
-    /// If not, a read that another server has answered is retried only once.
-    pub waits_for_every_server: bool,
+    retries: Retries,
+}
+
+/// Which failed reads are repeated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Retries {
+    AtEveryServer,
+    /// A read that another server has answered is repeated only once.
+    UntilOneAnswers,
+    None,
+}
+
+impl Retries {
+    /// Returns how often a read is repeated. `is_read` says whether another server has answered for its key.
+    fn count(self, is_read: bool) -> u32 {
+        match self {
+            Self::UntilOneAnswers if is_read => 1,
+            Self::AtEveryServer | Self::UntilOneAnswers => RETRIES,
+            Self::None => 0,
+        }
+    }
 }
 
 /// One attempt to read a key from a server.
@@ -49,18 +68,14 @@ struct ServerReads {
 
 impl ReadBack {
     /// Plans to read `keys` keys from each of these servers.
-    pub fn new(servers: &[NodeName], keys: usize, now: Time) -> Self {
+    pub fn new(servers: &[NodeName], keys: usize, retries: Retries, now: Time) -> Self {
         let reads = || ServerReads {
             queue: (0..keys).map(|key| PlannedRead { due: now, key, retry: 0 }).collect(),
             last_success: now,
             failed_retry: 0,
             failures: 0,
         };
-        Self {
-            servers: servers.iter().map(|server| (*server, reads())).collect(),
-            is_read: vec![false; keys],
-            waits_for_every_server: true,
-        }
+        Self { servers: servers.iter().map(|server| (*server, reads())).collect(), is_read: vec![false; keys], retries }
     }
 
     /// Takes the next read from this server, if one is due.
@@ -74,11 +89,11 @@ impl ReadBack {
             // postpone them all.
             let is_probed = self.is_read[read.key] && (1..=reads.failed_retry).contains(&read.retry);
             let is_left_to_others =
-                !self.waits_for_every_server && read.retry == 0 && reads.failures >= FAILURES_IN_A_ROW;
+                self.retries != Retries::AtEveryServer && read.retry == 0 && reads.failures >= FAILURES_IN_A_ROW;
             if !is_probed && !is_left_to_others {
                 return Some(read);
             }
-            reads.postpone(read, now, self.waits_for_every_server || !self.is_read[read.key]);
+            reads.postpone(read, now, self.retries.count(self.is_read[read.key]));
         }
         None
     }
@@ -106,15 +121,14 @@ impl ReadBack {
         } else {
             reads.failed_retry = reads.failed_retry.max(read.retry);
             reads.failures += 1;
-            reads.postpone(read, now, self.waits_for_every_server || !self.is_read[read.key]);
+            reads.postpone(read, now, self.retries.count(self.is_read[read.key]));
         }
     }
 }
 
 impl ServerReads {
-    /// Schedules the next retry of a read with exponential backoff. A read that is not needed gets only one.
-    fn postpone(&mut self, read: PlannedRead, now: Time, is_needed: bool) {
-        let retries = if is_needed { RETRIES } else { 1 };
+    /// Schedules the next retry of a read with exponential backoff.
+    fn postpone(&mut self, read: PlannedRead, now: Time, retries: u32) {
         if read.retry < retries {
             let due = now + FIRST_PAUSE.times(1 << read.retry);
             self.queue.insert(PlannedRead { due, key: read.key, retry: read.retry + 1 });
@@ -131,17 +145,16 @@ mod tests {
     /// Reads from two servers, of which `succeeds` says how they respond after `latency`. Returns for each server how
     /// many reads it got, and how many succeeded.
     fn read_all(latency: Span, succeeds: impl Fn(usize, usize, Span) -> bool) -> [(usize, usize); 2] {
-        read_with(true, latency, succeeds)
+        read_with(Retries::AtEveryServer, latency, succeeds)
     }
 
     fn read_with(
-        waits_for_every_server: bool,
+        retries: Retries,
         latency: Span,
         succeeds: impl Fn(usize, usize, Span) -> bool,
     ) -> [(usize, usize); 2] {
         let servers = [1, 2].map(NodeName::server);
-        let (mut plan, mut counts) = (ReadBack::new(&servers, KEYS, Time(0)), [(0, 0); 2]);
-        plan.waits_for_every_server = waits_for_every_server;
+        let (mut plan, mut counts) = (ReadBack::new(&servers, KEYS, retries, Time(0)), [(0, 0); 2]);
         let mut now = Time(0);
         while let Some(due) = servers.iter().filter_map(|server| plan.next_due(*server)).min() {
             now = now.max(due);
@@ -179,9 +192,12 @@ mod tests {
 
     #[test]
     fn a_plan_that_does_not_wait_for_every_server_retries_only_for_unread_keys() {
-        assert_eq!(read_with(false, Span(0), |_, _, _| true), [(KEYS, KEYS); 2]);
-        assert_eq!(read_with(false, Span(0), |server, _, _| server == 0), [(KEYS, KEYS), (5, 0)]);
-        assert_eq!(read_with(false, Span(0), |server, _, at| server == 0 && at > Span::seconds(30))[0].1, KEYS);
+        assert_eq!(read_with(Retries::UntilOneAnswers, Span(0), |_, _, _| true), [(KEYS, KEYS); 2]);
+        assert_eq!(read_with(Retries::UntilOneAnswers, Span(0), |server, _, _| server == 0), [(KEYS, KEYS), (5, 0)]);
+        assert_eq!(
+            read_with(Retries::UntilOneAnswers, Span(0), |server, _, at| server == 0 && at > Span::seconds(30))[0].1,
+            KEYS
+        );
     }
 
     #[test]

@@ -36,6 +36,8 @@ pub struct Reports {
     pub expects_success: bool,
     /// Set while a command after `may` is executed.
     pub is_optional: bool,
+    /// Whether no line follows the current one.
+    pub is_last_line: bool,
     /// Set while faults without effect are reported, which may be from other commands of the current line.
     pub(super) is_about_earlier_command: bool,
     /// Whether a command has failed since this was last reset. `must` checks it.
@@ -133,17 +135,6 @@ impl Experiment {
     /// Returns the line of the command that is executed, or 0 at the end of the run.
     pub fn current_line(&self) -> usize {
         self.current().map_or(0, |(line, _)| *line)
-    }
-
-    /// Runs a step after the script. The trace conceals it, `when` commands no longer fire, and its gaps do not count.
-    pub fn run_concealed<T>(&mut self, step: impl FnOnce(&mut Self) -> T) -> T {
-        self.cluster.conceal_trace();
-        self.conditions.clear();
-        self.judge.begin_check();
-        self.judge.ignore_gaps(true);
-        let result = step(self);
-        self.judge.ignore_gaps(false);
-        result
     }
 
     /// Makes another command the current one. Returns the one before.

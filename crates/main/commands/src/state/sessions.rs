@@ -43,6 +43,8 @@ pub struct Sessions {
     last_servers: BTreeMap<NodeName, NodeName>,
     /// The clients whose last operation was served, with no fault since.
     served: BTreeSet<NodeName>,
+    /// The server at which the next read of each client is made, outside of its session.
+    directed_reads: BTreeMap<NodeName, NodeName>,
     /// The number of the last request of any client.
     requests: u64,
     dialogs: Dialogs,
@@ -63,6 +65,8 @@ struct Session {
     /// Until when the client may look for a server that serves, before it sends its write.
     probe_until: Option<Time>,
     last_error: Option<String>,
+    /// The only server that is asked, and only once. The client learns nothing from such a read.
+    directed_at: Option<NodeName>,
 }
 
 impl Sessions {
@@ -84,6 +88,11 @@ impl Sessions {
     /// Returns why the last finished operation of a client has timed out, if it has.
     pub fn last_timeout_of(&self, client: NodeName) -> Option<&str> {
         self.timeouts.get(&client).map(String::as_str)
+    }
+
+    /// Sends the next operation of an idle client, which must be a read, to this server alone.
+    pub fn direct_next_read(&mut self, client: NodeName, server: NodeName) {
+        self.directed_reads.insert(client, server);
     }
 
     /// Makes a client turn to the server that it has joined.
@@ -174,8 +183,17 @@ impl Experiment {
         let now = self.cluster.now();
         let probe_time = Span(self.settings.operation_limit().0 / 2);
         let probe_until = self.needs_probe(client, &operation).then_some(now + probe_time);
-        let session =
-            Session { id, operation, attempt: None, failures: 0, next_attempt: now, probe_until, last_error: None };
+        let directed_at = self.sessions.directed_reads.remove(&client);
+        let session = Session {
+            id,
+            operation,
+            attempt: None,
+            failures: 0,
+            next_attempt: now,
+            probe_until,
+            last_error: None,
+            directed_at,
+        };
         self.sessions.open.insert(client, session);
         Ok(())
     }
@@ -228,6 +246,9 @@ impl Experiment {
             }
             AttemptEnd::Unknown(reason) | AttemptEnd::Refused(reason) => reason,
         };
+        if session.directed_at.is_some() {
+            return Progress::Ended(session.error(ErrorCode::TEMPORARILY_UNAVAILABLE, reason));
+        }
         session.attempt = None;
         session.last_error = Some(self.render(format_args!("{node}: {reason}")));
         session.failures += 1;
@@ -238,6 +259,9 @@ impl Experiment {
     fn close_session(&mut self, session: &Session, completion: Completion) -> Result<(), RunError> {
         let client = session.client();
         let asked = session.attempt.as_ref().map(|attempt| attempt.node);
+        if session.directed_at.is_some() {
+            return self.cluster.end_operation(session.id, completion, session.directed_at);
+        }
         // A client program chooses its server itself. That is usually the one that the script has joined it to.
         let joined = self.client_links.last_servers.get(&client).copied();
         let server = asked.filter(|node| node.is_server()).or(joined);
@@ -282,6 +306,9 @@ impl Experiment {
         let part = SystemPart::of(&session.operation);
         if self.has_client_console(client, part) {
             return vec![client];
+        }
+        if let Some(server) = session.directed_at {
+            return vec![server];
         }
         let mut servers = self.servers_to_ask(client, part);
         if let Some(index) = servers.iter().position(|it| self.sessions.last_servers.get(&client) == Some(it)) {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NamedServices, NodeName, Span, limits};
+use splitbrain_core::store::Value;
 use splitbrain_core::wire::control::{ProtocolOptions, Timeouts};
 use splitbrain_protocols::{PROTOCOLS, Protocol};
 
@@ -14,6 +15,9 @@ pub const DEFAULT_SEED: u64 = 1;
 
 /// How many message delays a default timeout allows for.
 pub const DELAYS_IN_A_TIMEOUT: u64 = 6;
+
+/// The beginning of the keys that checks write.
+const PROBE_WORD: &str = "verify";
 
 /// The settings of a run. The command line takes precedence over the script.
 #[derive(Default)]
@@ -38,6 +42,8 @@ pub struct Settings {
     pub clients: BTreeSet<NodeName>,
     /// The services that the script names. At the prompt, those of later commands are not known yet.
     pub services: NamedServices,
+    /// The keys of the script that the keys of probes must avoid.
+    probe_like_keys: BTreeSet<String>,
     /// Whether the run will be checked, so that evidence must be collected from the beginning.
     pub wants_evidence: bool,
     /// Whether a command compares the outputs of programs, so that their start-up output must be told from the rest.
@@ -80,6 +86,36 @@ impl Settings {
         let server_program = ServerProgram::Protocol(first);
         let protocols = vec![first];
         Self { chosen_seed: seed, chosen_protocol: protocol, server_program, protocols, ..Self::default() }
+    }
+
+    /// Notes a key that the script uses.
+    pub fn note_key(&mut self, key: &str) {
+        if key.starts_with(PROBE_WORD) {
+            self.probe_like_keys.insert(key.to_owned());
+        }
+    }
+
+    /// Returns the key that a client writes for a check.
+    pub fn probe_key(&self, client: NodeName) -> Value {
+        Value::text(&format!("{}{client}", self.probe_prefix()))
+    }
+
+    pub fn is_probe_key(&self, key: &Value) -> bool {
+        let Value::Text(text) = key else { return false };
+        text.starts_with(PROBE_WORD) && text.strip_prefix(&self.probe_prefix()).is_some_and(is_client_name)
+    }
+
+    /// Returns what comes before the client's name in such a key. A program may take only letters and digits. Snapshots
+    /// of state machines show the form with the slash.
+    fn probe_prefix(&self) -> String {
+        let is_machine = matches!(self.server_program, ServerProgram::Protocol(_));
+        let mut prefix = if is_machine { format!("{PROBE_WORD}/") } else { PROBE_WORD.to_owned() };
+        while !is_machine
+            && self.probe_like_keys.iter().any(|key| key.strip_prefix(&prefix).is_some_and(is_client_name))
+        {
+            prefix.push('x');
+        }
+        prefix
     }
 
     /// Has evidence and message counts collected for checks that are not known yet.
@@ -157,4 +193,8 @@ impl Settings {
             None => Timeouts::for_delay(self.largest_delay()),
         }
     }
+}
+
+fn is_client_name(text: &str) -> bool {
+    text.parse::<NodeName>().is_ok_and(|name| !name.is_server())
 }

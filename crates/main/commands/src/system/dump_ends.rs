@@ -1,8 +1,8 @@
-//! Tests after the script that dumps on a console end where the checks have taken them to end.
+//! Tests at the end of the run that dumps on a console end where the checks have taken them to end.
 //!
 //! Without the pattern `ok`, a dump ends once the program is idle and silent. Another thread may print more of it later.
-//! Waiting that out each time would slow down every check. So each such dump is requested once more after the script, and
-//! then gets its whole time limit.
+//! Waiting that out each time would slow down every check. So each such dump is requested once more when no line can
+//! notice the wait, as a stage of the transcript, and then gets its whole time limit.
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::finding::{Code, Finding};
@@ -16,13 +16,9 @@ use crate::state::Experiment;
 
 /// The run is undecided if a console that the script has asked for a dump without `ok` prints entries after its end.
 pub fn check_ends_of_dumps(experiment: &mut Experiment) -> Result<(), RunError> {
-    if !experiment.judge.failures().is_empty() {
-        return Ok(());
-    }
-    for (part, line) in std::mem::take(&mut experiment.dumps_without_end) {
-        let Some((server, text)) = experiment.run_concealed(|experiment| find_late_entries(experiment, part))? else {
-            continue;
-        };
+    for (part, line) in std::mem::take(&mut experiment.dumps.without_end) {
+        experiment.begin_stage("test where the dumps on the consoles end")?;
+        let Some((server, text)) = find_late_entries(experiment, part)? else { continue };
         let message = format!(
             "{server} prints entries after its response to `{}` seems to have ended, so a check may have seen only a \
              part of it; give that `console` line a pattern for the last line of the response, with `ok=`",

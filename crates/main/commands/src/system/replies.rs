@@ -32,17 +32,6 @@ impl Reply {
         Self::Entries(lines.map(|line| vec![line.to_owned()]).collect())
     }
 
-    /// Refuses bytes that are not UTF-8. They have all become one character, and would compare as equal.
-    pub fn require_text(self) -> Result<Self, String> {
-        let is_lossy = |field: &String| field.contains(char::REPLACEMENT_CHARACTER);
-        match &self {
-            Self::Entries(entries) if entries.iter().flatten().any(is_lossy) => {
-                Err("it has printed bytes that are not UTF-8; print them in hexadecimal".to_owned())
-            }
-            Self::Entries(_) | Self::Body(_) => Ok(self),
-        }
-    }
-
     pub fn into_store(self) -> Result<Vec<(Value, Value)>, String> {
         let store: Vec<_> = match self {
             Self::Entries(entries) => entries.iter().map(|fields| key_and_value(fields)).collect(),

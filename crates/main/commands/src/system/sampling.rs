@@ -119,7 +119,7 @@ fn ask(experiment: &mut Experiment, server: NodeName, part: SystemPart) -> Resul
             let line = line.filled(|text| experiment.cluster.fill_in(text, server));
             if line.ok.is_none() {
                 let asked_at = experiment.current_line();
-                experiment.dumps_without_end.entry(part).or_insert(asked_at);
+                experiment.dumps.without_end.entry(part).or_insert(asked_at);
             }
             Ok(Question::Untyped(line))
         }
@@ -176,7 +176,7 @@ fn poll(
 }
 
 fn inspected(answer: Answer) -> Inspected<Reply> {
-    answer.and_then(Reply::require_text).map_or_else(Inspected::Failed, Inspected::Shown)
+    answer.map_or_else(Inspected::Failed, Inspected::Shown)
 }
 
 fn describe_silence(question: &Question, limit: Span) -> String {

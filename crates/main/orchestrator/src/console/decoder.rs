@@ -63,13 +63,13 @@ mod tests {
     fn escape_sequences_are_stripped() {
         let cases: [(&[u8], &str); 8] = [
             (b"\x1b[1;32mok\x1b[0m\tdone\n", "ok\tdone\n"),
-            (b"\x80\xc3\xa9a\xe2\x82\xac\xc3\n", "\u{fffd}\u{e9}a\u{20ac}\u{fffd}\n"),
+            (b"\x80\xc3\xa9a\xe2\x82\xac\xc3\n", "\u{fffd}80\u{e9}a\u{20ac}\u{fffd}C3\n"),
             (b"a\r\nb\r\r\n", "a\nb\n"),
             (b"\r10%\r20%\r\n", "10%\n20%\n"),
             (b"\x1b]0;title\x07a\x1b]8;;url\x1b\\b\x1b(Bc\x1bcd", "abcd"),
             (b"\x1b]no end\nshown", "\nshown"),
             (b"a\0\x08\x7f\xc2\x85b", "ab"),
-            (b"\xc3\xa9\xff\xe2\x82x", "\u{e9}\u{fffd}\u{fffd}x"),
+            (b"\xc3\xa9\xff\xe2\x82x", "\u{e9}\u{fffd}FF\u{fffd}E2\u{fffd}82x"),
         ];
         for (bytes, text) in cases {
             assert_eq!(decoded([bytes]), text);

@@ -187,7 +187,7 @@ impl SimulatedCluster {
     /// If a user program had died unnoticed, written an unexpected line, or had to be killed.
     pub fn shut_down(&mut self) -> Result<(), RunError> {
         self.measure_leader();
-        let counts = self.counted.last_shown.unwrap_or_else(|| self.message_counts_without_heartbeats());
+        let counts = self.message_counts_without_heartbeats();
         self.record(Event::End { counts })?;
         for (name, node) in self.nodes.iter().filter(|(_, node)| node.is_alive() && node.capabilities().node_protocol) {
             node.disk.check_lengths().map_err(|error| self.disk_failure(name, error))?;

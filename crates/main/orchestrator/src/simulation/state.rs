@@ -143,8 +143,6 @@ pub(super) struct CountedMessages {
     pub heartbeats: MessageCounts,
     /// The number of messages that each client has sent to servers.
     pub to_servers: BTreeMap<NodeName, u64>,
-    /// The counts for the end of the trace, if that was concealed.
-    pub last_shown: Option<MessageCounts>,
 }
 
 /// The numbers of steps that nodes have taken, for the limits of a run.
@@ -250,22 +248,6 @@ impl SimulatedCluster {
             self.proxy.registry.collect_changes();
         }
         self.trace.add_for_attempt(observer);
-    }
-
-    /// Keeps all that follows out of the trace, except for failures. The trace will end as if the run had ended now.
-    pub fn conceal_trace(&mut self) {
-        if self.counted.last_shown.is_some() {
-            return;
-        }
-        self.measure_leader();
-        self.counted.last_shown = Some(self.message_counts_without_heartbeats());
-        self.trace.conceal(self.now);
-    }
-
-    /// Returns whether the trace is [concealed](Self::conceal_trace).
-    #[must_use]
-    pub fn is_trace_concealed(&self) -> bool {
-        self.counted.last_shown.is_some()
     }
 
     /// Passes an event to all observers of the run.

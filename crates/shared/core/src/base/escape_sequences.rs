@@ -10,6 +10,8 @@ use std::fmt;
 
 use vte::{Params, Parser, Perform};
 
+use crate::base::byte_text::{length_of_whole_characters, text_of_bytes};
+
 const ESCAPE: u8 = 0x1b;
 /// The second bytes of the string sequences other than OSC. A terminal hides all text up to their end.
 const OTHER_STRINGS: &[u8] = b"PX^_";
@@ -28,13 +30,18 @@ pub struct EscapeFilter {
     /// Boxed because it is large, and each node has a console.
     parser: Box<Parser>,
     plain: PlainText,
+    /// The beginning of a character that the next piece may complete.
+    incomplete: Vec<u8>,
 }
 
 impl EscapeFilter {
-    /// Returns the text of the next piece, with replacement characters for invalid UTF-8.
+    /// Returns the text of the next piece, in which bytes that are not UTF-8 [stay apart](text_of_bytes).
     pub fn filter(&mut self, bytes: &[u8]) -> String {
-        // The parser gets single bytes: with longer pieces, it can lose text after a character that was split.
-        for &byte in bytes {
+        self.incomplete.extend(bytes);
+        let rest = self.incomplete.split_off(length_of_whole_characters(&self.incomplete));
+        let text = text_of_bytes(&std::mem::replace(&mut self.incomplete, rest));
+        // The parser gets single bytes, because each may end a sequence that is broken.
+        for byte in text.bytes() {
             let sequence = &self.plain.sequence;
             let is_title = sequence.get(1) == Some(&b']');
             let is_broken = byte == b'\n' || (!byte.is_ascii() && !is_title) || sequence.len() > MAX_SEQUENCE_BYTES;
@@ -82,7 +89,7 @@ impl Perform for PlainText {
     }
 
     fn execute(&mut self, control: u8) {
-        // The parser takes the other bytes for 8-bit controls, but they are invalid UTF-8.
+        // The others are 8-bit controls, which no output should contain.
         self.text.push(if control.is_ascii() { control.into() } else { char::REPLACEMENT_CHARACTER });
     }
 

@@ -3,6 +3,7 @@
 //! Nothing here imports another module.
 
 mod aliases;
+pub mod byte_text;
 pub mod clock_rate;
 pub mod date;
 pub mod draw;

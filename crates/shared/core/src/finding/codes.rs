@@ -270,6 +270,8 @@ codes! {
         ChecksSkipped = "checks-skipped",
         /// A check of responses has seen no read succeed.
         NoSuccessfulRead = "no-successful-read",
+        /// The state that a check has compared cannot show acknowledged writes.
+        DumpLacksWrites = "dump-lacks-writes",
         /// A snapshot has captured nothing.
         EmptySnapshot = "empty-snapshot",
         /// A name from `let` stands for no server.
@@ -455,8 +457,8 @@ codes! {
         SnapshotWithoutServers = "snapshot-without-servers",
         /// `await` names an operation that has not started.
         NotStarted = "not-started",
-        /// The state that servers show lacks acknowledged writes.
-        DumpLacksWrites = "dump-lacks-writes",
+        /// `stabilize` has found no running server.
+        NothingToStabilize = "nothing-to-stabilize",
         /// A comparison of servers has found only one running.
         ComparedOneServer = "compared-one-server",
         /// `expect outputs equal` follows an `exec` whose outputs differ, and does not compare those.
@@ -691,9 +693,7 @@ codes! {
         StateOfDead = "state-of-dead",
         /// A dead server has no role.
         RoleOfDead = "role-of-dead",
-        /// `stabilize` has found no running server.
-        NothingToStabilize = "nothing-to-stabilize",
-        /// All servers have shown an empty state.
+        /// All servers have shown an empty state, and nothing was written.
         EmptyDumps = "empty-dumps",
         /// The command of a snapshot has printed nothing.
         SilentSnapshot = "silent-snapshot",

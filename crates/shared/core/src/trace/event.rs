@@ -183,6 +183,11 @@ pub enum ScriptEvent<'a> {
         /// The condition and the command, with service names.
         display: &'a str,
     },
+    /// A check begins a step that no line spells out, such as the recovery of `verify all`.
+    Stage {
+        /// What it does.
+        text: &'a str,
+    },
     /// The command is complete. In virtual time, no event is left that is due at that instant.
     Settled,
     /// The command prints a line on standard output.
@@ -247,6 +252,7 @@ impl ScriptEvent<'_> {
                 visitor.kind(47, "service").text("name", &service.name).saved("servers", service.servers())
             }
             Self::ConditionMet { text, display: _ } => visitor.kind(23, "followed").text("text", text),
+            Self::Stage { text } => visitor.kind(56, "stage").text("text", text),
             Self::Settled => visitor.kind(5, "settled"),
             Self::Printed { text } => visitor.kind(1, "printed").text("text", text),
             Self::Answered { text } => visitor.kind(2, "answered").text("text", text),

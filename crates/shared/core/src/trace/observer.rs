@@ -138,8 +138,6 @@ pub struct Trace {
     /// The indices of the observers that end with this attempt at the run.
     attempt_observers: Vec<usize>,
     muted: Option<MutedObservers>,
-    /// The last event that observers have got, once the trace is [concealed](Self::conceal).
-    last_shown: Option<EventHeader>,
     /// The digest of the events of this attempt, if the run can start again.
     pub digest: Option<PrefixDigest>,
 }
@@ -194,17 +192,6 @@ impl Trace {
         }
     }
 
-    /// Passes on only failures and the end of the run from now on, as if they had happened `at` this time. So output,
-    /// hashes and records of a run that passes are the same with and without the events that follow.
-    pub fn conceal(&mut self, at: Time) {
-        self.last_shown = Some(EventHeader { event: self.events, at });
-    }
-
-    /// Returns the observers that get more than failures and the end.
-    fn informed_observers(&mut self) -> &mut [Box<dyn Observer>] {
-        if self.last_shown.is_some() { &mut [] } else { &mut self.observers }
-    }
-
     /// Returns whether the run repeats what the observers know already.
     #[must_use]
     pub fn is_muted(&self) -> bool {
@@ -225,7 +212,7 @@ impl Trace {
 
     /// Passes changes of the faults of links to every observer.
     pub fn note_link_faults(&mut self, faults: &[FaultChange]) {
-        for observer in self.informed_observers() {
+        for observer in &mut self.observers {
             observer.note_link_faults(faults);
         }
     }
@@ -239,9 +226,6 @@ impl Trace {
 
     /// Passes a measure to every observer that wants measures.
     pub fn measure(&mut self, at: Time, measure: Measure<'_>) {
-        if self.last_shown.is_some() {
-            return;
-        }
         for index in &self.measurers {
             self.observers[*index].measure(at, &measure);
         }
@@ -249,7 +233,7 @@ impl Trace {
 
     /// Passes what a server does to every observer.
     pub fn watch(&mut self, at: Time, server: NodeName, activity: ServerActivity<'_>) {
-        for observer in self.informed_observers() {
+        for observer in &mut self.observers {
             observer.watch(at, server, &activity);
         }
     }
@@ -264,15 +248,7 @@ impl Trace {
         if let Some(digest) = &mut self.digest {
             digest.add(at, &event);
         }
-        let mut header = EventHeader { event: self.events, at };
-        if let Some(last) = &mut self.last_shown {
-            if !matches!(event, Event::Script(ScriptEvent::Finding { .. }) | Event::Stopped { .. } | Event::End { .. })
-            {
-                return Ok(());
-            }
-            last.event += 1;
-            header = *last;
-        }
+        let header = EventHeader { event: self.events, at };
         let mut result = Ok(());
         for observer in &mut self.observers {
             if let Err(error) = observer.observe(header, &event) {

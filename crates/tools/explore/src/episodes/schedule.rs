@@ -149,7 +149,7 @@ impl EpisodeRun<'_> {
             stage.trigger = None;
             stage.run.perform_lines(&plan.recovery_of(&stage.run.plan.lines[begin..], true))?;
         }
-        stage.run.perform_lines(&plan.lines[next..])
+        stage.run.perform_ending(&plan.lines[next..])
     }
 
     /// Returns what the servers must serve. User lines between the faults may take some of them away.

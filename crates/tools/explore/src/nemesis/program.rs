@@ -193,7 +193,7 @@ impl ProgramSchedule {
         self.begin(run, &plan)?;
         let slots = plan.windows.iter().flat_map(|window| &window.slots).filter(|slot| slot.time > Span(0));
         let waits = slots.map(|slot| (slot.position, vec![Action::Wait(slot.time)])).collect();
-        run.perform_lines(&plan.with_faults(&waits).lines[plan.first_slot().position..])
+        run.perform_ending(&plan.with_faults(&waits).lines[plan.first_slot().position..])
     }
 
     /// Draws the rate and the clients of a generated workload. The seeds of other plans depend on these draws too.
@@ -290,7 +290,7 @@ fn fill_windows(nemesis: &mut Nemesis<'_>, plan: &Plan) -> Result<(), RunEnd> {
         pending_heals.clear();
         run.perform_lines(&plan.recovery_of(&run.plan.lines[begin..], true))?;
     }
-    nemesis.testbed.run.perform_lines(&plan.lines[next..])
+    nemesis.testbed.run.perform_ending(&plan.lines[next..])
 }
 
 /// Lets the nemesis take turns until `time` has passed, or until a response is impossible.

@@ -134,6 +134,8 @@ impl LiveRun {
                 let actions = action.sparing(&self.dependencies, &servers);
                 self.perform_lines(&Vec::from_iter(actions.into_iter().map(PlanLine::fault)))
             }
+            // Only the end of a schedule has this check.
+            Action::VerifyAll => self.perform_ending(&[PlanLine::fault(Action::VerifyAll)]),
             action => self.perform_line(PlanLine::fault(action)),
         }
     }
@@ -143,6 +145,21 @@ impl LiveRun {
     /// # Errors
     /// If the run takes no further lines.
     pub fn perform_line(&mut self, line: PlanLine) -> Result<(), RunEnd> {
+        self.perform_with(line, Runner::run)
+    }
+
+    /// Executes the lines with which the script ends.
+    pub(crate) fn perform_ending(&mut self, lines: &[PlanLine]) -> Result<(), RunEnd> {
+        let Some((last, earlier)) = lines.split_last() else { return Ok(()) };
+        self.perform_lines(earlier)?;
+        self.perform_with(last.clone(), Runner::run_last)
+    }
+
+    fn perform_with(
+        &mut self,
+        line: PlanLine,
+        run: fn(&mut Runner, &Statement) -> Result<(), RunError>,
+    ) -> Result<(), RunEnd> {
         let text = line.to_string();
         if let Some(load) = &self.load {
             load.note_line(self.plan.lines.len(), &line);
@@ -152,7 +169,7 @@ impl LiveRun {
         self.may_flood |= may_flood(&statement);
         self.runner.report_all(self.parser.take_warnings().gaps())?;
         self.runner.prepare(std::slice::from_ref(&statement));
-        self.runner.run(&statement)?;
+        run(&mut self.runner, &statement)?;
         self.stop_on_failure()
     }
 

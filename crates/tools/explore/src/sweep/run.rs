@@ -85,7 +85,8 @@ fn perform_rounds(
         let begin = Instant::now();
         let earlier_faults = run.cluster().calls().history.len();
         let earlier_failures = run.failed_load();
-        let end = run.perform_lines(&lines_of_round(unfilled, index, faults));
+        let lines = lines_of_round(unfilled, index, faults);
+        let end = if index + 1 == rounds.len() { run.perform_ending(&lines) } else { run.perform_lines(&lines) };
         let calls = run.cluster().calls();
         let mut log = calls.log.as_deref().unwrap_or_default()[earlier_calls..].to_vec();
         earlier_calls += log.len();

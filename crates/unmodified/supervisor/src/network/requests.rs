@@ -6,6 +6,7 @@ use std::fs;
 use std::net::Ipv4Addr;
 
 use rustix::event::PollFlags;
+use splitbrain_core::base::byte_text::text_of_bytes;
 use splitbrain_core::gateway::{Access, Gateway, LOCAL_FIELD, TEXT_FIELD};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::assertion::without_sdk_banner;
@@ -267,7 +268,7 @@ impl Network {
         let [stdout, stderr] = output_files(id);
         let file = if code == 0 { stdout } else { stderr };
         let output = fs::read(self.config.output_directory.join(file)).unwrap_or_default();
-        let answer = gateway::command_answer(code, &without_sdk_banner(&String::from_utf8_lossy(&output)), encoding);
+        let answer = gateway::command_answer(code, &without_sdk_banner(&text_of_bytes(&output)), encoding);
         self.requests.responses.push((client, response(&operation, answer, msg_id)));
     }
 }

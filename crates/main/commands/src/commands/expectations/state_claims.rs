@@ -8,11 +8,12 @@ use crate::claims::{CheckResult, check_claim, claim_holds, servers_of, visible_s
 use crate::command::Statement;
 use crate::commands::expectations::lasting;
 use crate::commands::leaders::detect_leader;
+use crate::commands::verification::rely_on_dumps;
 use crate::execution::{advance_or_idle, settle, wait};
 use crate::judge::CheckOutcome;
 use crate::roles::{Eligible, resolve_roles};
 use crate::state::Experiment;
-use crate::system::PollPauses;
+use crate::system::{PollPauses, StateView};
 use splitbrain_orchestrator::{RunError, SimulatedCluster, SystemPart};
 
 /// Checks a claim about state, which must have the wanted value by `deadline`, and then for `duration`. Returns the
@@ -135,6 +136,9 @@ pub(super) fn describe_held_claim(
                 .report(Finding::new(Code::ComparedOneServer, format!("{reason}; it needs two running servers")))?;
         }
         return Ok(CheckOutcome::NotApplicable(reason));
+    }
+    if let Some(part) = part_of(claim) {
+        rely_on_dumps(experiment, &[if part == SystemPart::Store { StateView::Store } else { StateView::Chain }])?;
     }
     Ok(CheckOutcome::held_for(servers.len(), "server"))
 }

@@ -1,5 +1,7 @@
 //! Checks whether the answers that clients got are possible.
 
+use std::collections::BTreeSet;
+
 use splitbrain_checker::consistency::{
     Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, has_only_justified_refusals, judge,
     judge_sessions,
@@ -9,14 +11,40 @@ use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::{Code, Finding};
 
-use crate::commands::verification::{PropertyOutcome, PropertyViolation, conclude};
+use crate::commands::verification::{LINEARIZABLE, PropertyOutcome, PropertyViolation, RunCheck, conclude};
 use crate::judge::ResponseCheck;
 use crate::state::{Evidence, Experiment};
 use splitbrain_orchestrator::RunError;
 
 /// Checks whether the answers of clients satisfy `guarantee`.
 pub(super) fn check_history(experiment: &Experiment, evidence: &Evidence, guarantee: Guarantee) -> PropertyOutcome {
-    let operations = evidence.operations();
+    check_calls(experiment, &evidence.operations(), guarantee)
+}
+
+/// Judges a history again that `check` has seen up to `position`, with the reads of `verify all`.
+pub(super) fn judge_later_responses(
+    experiment: &mut Experiment,
+    evidence: &Evidence,
+    check: &RunCheck,
+    position: u64,
+) -> PropertyOutcome {
+    let is_later = |call: &&Call| call.ended.is_some_and(|ended| ended.number > position);
+    let outcome = if check.name == LINEARIZABLE {
+        // A history is linearizable if that of each key is (Herlihy and Wing, 1990, section 3.1).
+        let all = evidence.operations_with_read_back();
+        let keys: BTreeSet<_> = all.iter().filter(is_later).map(|call| call.operation().key()).collect();
+        let calls: Vec<_> = all.iter().filter(|call| keys.contains(call.operation().key())).cloned().collect();
+        check_calls(experiment, &calls, Guarantee::Linearizable)
+    } else if evidence.operations().iter().any(|call| is_later(&call)) {
+        // Reading back goes from server to server outside of any session.
+        check_sessions(experiment, evidence)
+    } else {
+        PropertyOutcome::no_evidence("there is no later response")
+    };
+    check.weigh(experiment, evidence, outcome)
+}
+
+fn check_calls(experiment: &Experiment, operations: &[Call], guarantee: Guarantee) -> PropertyOutcome {
     if operations.is_empty() {
         return PropertyOutcome::no_evidence("no client has invoked an operation");
     }
@@ -32,7 +60,7 @@ pub(super) fn check_history(experiment: &Experiment, evidence: &Evidence, guaran
     let check = |calls: &[Call]| {
         judge(calls, &question, &Budget::until(&must_end)).expect("all of these are operations on keys")
     };
-    let HistoryVerdict { verdict, mut text, mut problems } = check(&operations);
+    let HistoryVerdict { verdict, mut text, mut problems } = check(operations);
     if experiment.settings.has_own_machine() {
         for problem in &mut problems {
             offer_drawing(&mut problem.text);
@@ -42,7 +70,7 @@ pub(super) fn check_history(experiment: &Experiment, evidence: &Evidence, guaran
     match verdict {
         Verdict::Passed => PropertyOutcome::held_for(results, "response").described_as(text),
         Verdict::Failed => {
-            let precedes_damage = fails_before_damage(experiment, &operations, check);
+            let precedes_damage = fails_before_damage(experiment, operations, check);
             PropertyViolation { text, problems, kind: None, precedes_damage }.into()
         }
         _ => PropertyOutcome::inconclusive(text),
@@ -95,7 +123,7 @@ fn fails_before_damage(experiment: &Experiment, calls: &[Call], check: impl Fn(&
 }
 
 /// Returns the history as it was at the position `end`.
-fn history_until(calls: &[Call], end: u64) -> Vec<Call> {
+pub(super) fn history_until(calls: &[Call], end: u64) -> Vec<Call> {
     let mut earlier: Vec<_> = calls.iter().filter(|call| call.begun.number <= end).cloned().collect();
     for call in &mut earlier {
         if call.ended.is_some_and(|ended| ended.number > end) {
@@ -120,12 +148,13 @@ pub(super) fn lacks_successful_read(operations: &[Call]) -> bool {
     has_only_failed_reads(operations) && !has_only_justified_refusals(operations)
 }
 
-/// Reports a gap if `sessions` has held without a read.
-pub(super) fn warn_of_failed_reads(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
-    if !lacks_successful_read(&evidence.operations()) {
-        return Ok(());
+/// Reports a gap if `sessions` has held without a read. Returns whether it has.
+pub(super) fn warn_of_failed_reads(experiment: &mut Experiment, evidence: &Evidence) -> Result<bool, RunError> {
+    let lacks_read = lacks_successful_read(&evidence.operations());
+    if lacks_read {
+        experiment.report(failed_reads_gap())?;
     }
-    experiment.report(failed_reads_gap())
+    Ok(lacks_read)
 }
 
 pub(super) fn failed_reads_gap() -> Finding {

@@ -10,11 +10,13 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_orchestrator::{RunError, ShownBlock};
 use splitbrain_protocols::Consistency;
 
-use crate::commands::verification::{PropertyOutcome, PropertyViolation};
+use crate::commands::verification::{
+    CHAINS, PropertyOutcome, PropertyViolation, excuse_by_damaged_disks, rely_on_dumps,
+};
 use crate::execution::wait;
 use crate::inspection::{Inspected, quoted};
 use crate::state::{Evidence, Experiment};
-use crate::system::{PollPauses, read_chains};
+use crate::system::{PollPauses, StateView, read_chains};
 
 /// Returns a block as `printBlockchain` shows it, with a label for its height.
 fn labelled(height: u64, block: &ShownBlock) -> String {
@@ -56,7 +58,7 @@ pub(super) fn shown_chains(experiment: &mut Experiment) -> Result<Vec<Chain>, Ru
 }
 
 /// Returns two different blocks at one height. A chain need not begin at the first block.
-pub(super) fn find_fork(chains: &[Chain]) -> Option<PropertyViolation> {
+fn find_fork(chains: &[Chain]) -> Option<PropertyViolation> {
     let longest = chains.iter().max_by_key(|(_, blocks)| blocks.len());
     let mut known = BTreeMap::new();
     for (server, blocks) in longest.into_iter().chain(chains) {
@@ -73,6 +75,20 @@ pub(super) fn find_fork(chains: &[Chain]) -> Option<PropertyViolation> {
         }
     }
     None
+}
+
+/// Under consensus, looks for a fork after the recovery. A user's blocks need not have the built-in proof of work.
+pub(super) fn find_late_fork(experiment: &mut Experiment) -> Result<Option<PropertyOutcome>, RunError> {
+    let is_switched_off = experiment.settings.promises.get(CHAINS) == Some(&false);
+    if experiment.consistency() != Consistency::Consensus || is_switched_off {
+        return Ok(None);
+    }
+    let chains = shown_chains(experiment)?;
+    if chains.is_empty() {
+        experiment.judge.skip(CHAINS, "no server reports its blockchain");
+    }
+    let Some(fork) = find_fork(&chains) else { return Ok(None) };
+    Ok(Some(if experiment.has_lost_disks() { excuse_by_damaged_disks(&fork) } else { fork.into() }))
 }
 
 /// Returns whether a server shows its blocks as texts.
@@ -98,6 +114,7 @@ pub(super) fn check_chains(experiment: &mut Experiment, _evidence: &Evidence) ->
     {
         return Ok(fork.into());
     }
+    rely_on_dumps(experiment, &[StateView::Chain])?;
     let count = counted(length as u64, "block");
     let servers = counted(chains.len() as u64, "server");
     Ok(PropertyOutcome::held_for(length, "block").described_as(format!("up to {count} on {servers}")))

@@ -2,7 +2,7 @@
 //!
 //! Deliberately missing: how the store was read, and whether the servers had time to recover.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_checker::consistency::{Budget, Question, judge};
 use splitbrain_checker::history::{Answer, Call, CallOutcome, Moment, Request};
@@ -11,21 +11,25 @@ use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::Problem;
 use splitbrain_protocols::Consistency;
 
-use crate::commands::verification::recovery::is_probe_key;
 use crate::inspection::quoted;
-use crate::state::LostWrite;
 
-/// Values by the canonical texts of their keys.
-pub(super) type Store = BTreeMap<String, Value>;
+/// What a server holds for some keys, by their canonical texts. A key that was not read has no entry.
+pub(super) type Store = BTreeMap<String, Option<Value>>;
 
-/// The operations on each key that a client of the script may have written, by the canonical text of the key.
+/// Returns the keys that these operations may have written.
+pub(super) fn written_keys(operations: &[Call]) -> Vec<Value> {
+    let writes = operations.iter().filter(|call| may_have_written(call));
+    let keys: BTreeSet<_> = writes.map(|write| write.operation().key()).collect();
+    keys.into_iter().cloned().collect()
+}
+
+/// The operations on each of some keys, by the canonical text of the key.
 pub(super) struct WrittenKeys<'c>(BTreeMap<String, Vec<&'c Call>>);
 
 impl<'c> WrittenKeys<'c> {
-    /// Groups the `operations` of a history. `own` are those of the script's clients. A workload reads its keys itself.
-    pub fn new(operations: &'c [Call], own: &[Call]) -> Self {
-        let writes = own.iter().filter(|call| may_have_written(call) && !is_probe_key(call.operation().key()));
-        let mut keys: BTreeMap<_, _> = writes.map(|write| (key_of(write), Vec::new())).collect();
+    /// Groups the `operations` of a history that are about these keys.
+    pub fn new(keys: &[Value], operations: &'c [Call]) -> Self {
+        let mut keys: BTreeMap<_, _> = keys.iter().map(|key| (key.canonical().to_string(), Vec::new())).collect();
         for call in operations {
             if let Some(calls) = keys.get_mut(&key_of(call)) {
                 calls.push(call);
@@ -38,31 +42,18 @@ impl<'c> WrittenKeys<'c> {
         self.0.values().flatten().any(|call| is_acknowledged_write(call))
     }
 
-    pub fn contains(&self, key: &str) -> bool {
-        self.0.contains_key(key)
-    }
-
-    pub fn keys(&self) -> impl Iterator<Item = &'c Value> {
-        self.0.values().map(|calls| calls[0].operation().key())
-    }
-
-    pub fn count_writes(&self, key: &str) -> usize {
-        self.0.get(key).into_iter().flatten().filter(|call| may_have_written(call)).count()
-    }
-
-    /// Returns the first key whose value in `store` cannot be its final one.
-    pub fn find_lost_write(&self, store: &Store, consistency: Consistency, budget: &Budget<'_>) -> Option<LostWrite> {
+    /// Describes the first key whose value in `store` cannot be its final one.
+    pub fn find_lost_write(&self, store: &Store, consistency: Consistency, budget: &Budget<'_>) -> Option<Problem> {
         for (key, calls) in &self.0 {
             let acknowledged = calls.iter().filter(|call| is_acknowledged_write(call));
             let Some(latest) = acknowledged.max_by_key(|write| (write.stamp(), write.ended)) else { continue };
-            let found = store.get(key);
+            let Some(found) = store.get(key).map(Option::as_ref) else { continue };
             let is_possible = match consistency {
                 Consistency::Consensus => is_linearizable_read(calls, found, budget),
                 Consistency::Eventual => may_have_won(calls, found),
             };
             if !is_possible {
-                let problem = Box::new(describe_loss(key, found, latest));
-                return Some(LostWrite { key: key.clone(), writes: self.count_writes(key), problem });
+                return Some(describe_loss(key, found, latest));
             }
         }
         None
@@ -160,10 +151,9 @@ mod tests {
 
     /// Returns which of the values `a`, `b` and none (`-`) may be the final one.
     fn possible(calls: &[Call], consistency: Consistency) -> String {
-        let keys = WrittenKeys::new(calls, calls);
+        let keys = WrittenKeys::new(&written_keys(calls), calls);
         let is_possible = |value: &&str| {
-            let entry = (key_of(&calls[0]), Value::text(value));
-            let store = if *value == "-" { Store::new() } else { Store::from([entry]) };
+            let store = Store::from([(key_of(&calls[0]), (*value != "-").then(|| Value::text(value)))]);
             keys.find_lost_write(&store, consistency, &Budget::until(&|| false)).is_none()
         };
         ["a", "b", "-"].into_iter().filter(is_possible).collect()

@@ -9,11 +9,11 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::Consistency;
 
 use crate::command::Statement;
+use crate::commands::verification::all::check_everything;
 use crate::commands::verification::recovery::CONVERGED;
-use crate::commands::verification::review::review;
 use crate::commands::verification::{
     ALL, AVAILABLE, LINEARIZABLE, NO_HISTORY, PropertyOutcome, SEQUENTIAL, Verify, WantedChecks, conclude, first_line,
-    promised_checks, verdict_line,
+    verdict_line,
 };
 use crate::judge::{CheckOutcome, UndecidedCause};
 use crate::state::Experiment;
@@ -39,21 +39,17 @@ impl Verify {
         let Some(evidence) = experiment.evidence.clone() else {
             return conclude(experiment, "verify", PropertyOutcome::inconclusive(NO_HISTORY));
         };
-        let checks = match self.check {
-            WantedChecks::One(check) => vec![check],
-            WantedChecks::All => promised_checks(experiment),
-        };
         let mut results = Results::default();
-        let position = evidence.position();
-        for check in &checks {
-            let outcome = check.evaluate(experiment, &evidence)?;
-            results.take(experiment, check.name, outcome)?;
-        }
-        if matches!(self.check, WantedChecks::All)
-            && results.violations.is_empty()
-            && let Some((name, outcome)) = review(experiment, &evidence, &checks, position)?
-        {
-            results.take(experiment, name, outcome)?;
+        let mut has_problem = false;
+        match self.check {
+            WantedChecks::One(check) => {
+                let outcome = check.evaluate(experiment, &evidence)?;
+                results.take(experiment, check.name, outcome)?;
+            }
+            WantedChecks::All => {
+                let mut take = |experiment: &mut Experiment, name, outcome| results.take(experiment, name, outcome);
+                has_problem = check_everything(experiment, &evidence, &mut take)?.has_problem;
+            }
         }
         if !results.violations.is_empty() {
             let count = results.violations.len();
@@ -66,6 +62,9 @@ impl Verify {
         match self.check {
             WantedChecks::One(check) if results.held.is_empty() => {
                 conclude(experiment, check.name, PropertyOutcome::no_evidence(results.lack_of_evidence))
+            }
+            WantedChecks::All if has_problem => {
+                conclude(experiment, ALL, PropertyOutcome::inconclusive("not all of its checks could be made"))
             }
             WantedChecks::All if !results.has_evidence_about_servers => {
                 conclude(experiment, ALL, PropertyOutcome::no_evidence("nothing happened that could be checked"))

@@ -12,13 +12,16 @@ use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
 use splitbrain_core::wording::Disagreement;
 use splitbrain_protocols::Consistency;
 
-use crate::commands::operations::{await_answer_until, printed_value, submit};
-use crate::commands::stabilization::{Component, Stabilized, end_rounds, how_to_report_digest, let_servers_agree};
+use crate::commands::operations::{await_answer_until, await_pending_operations, printed_value, submit};
+use crate::commands::stabilization::{
+    Component, Stabilized, await_equal_dumps, end_rounds, how_to_report_digest, let_servers_agree,
+};
+use crate::commands::verification::chains::{has_opaque_blocks, shown_chains};
 use crate::commands::verification::lost_writes::describe_value;
-use crate::commands::verification::{PropertyOutcome, PropertyViolation};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation, rely_on_dumps};
 use crate::execution::{await_consoles, restore_connections, settle, type_start_lines, wait};
 use crate::inspection::{Inspected, inspect, quoted};
-use crate::judge::{CheckScope, Excuse, FailedAttempts};
+use crate::judge::{ActiveFaults, CheckScope, Excuse, FailedAttempts};
 use crate::readiness::await_readiness;
 use crate::state::{Evidence, Experiment, OperationTicket};
 use crate::system::PollPauses;
@@ -66,6 +69,7 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
     }
     let operations = evidence.operations();
     let writes: Vec<_> = operations.iter().filter(|operation| operation.written().is_some()).collect();
+    rely_on_dumps(experiment, &experiment.compared_views())?;
     if are_dumps_empty {
         return Ok(PropertyOutcome::no_evidence("every server has shown an empty state"));
     }
@@ -89,7 +93,47 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
     Ok(if are_all_apart { held.insufficient() } else { held })
 }
 
-pub(super) fn describe_divergence(limit: Span, difference: &Disagreement) -> PropertyViolation {
+/// Compares the servers after `progress`, or after a recovery that `has_changed` them. Returns the outcome unless they
+/// agree.
+pub(super) fn compare_recovered(
+    experiment: &mut Experiment,
+    evidence: &Evidence,
+    has_changed: bool,
+) -> Result<Option<PropertyOutcome>, RunError> {
+    let is_eventual = experiment.consistency() == Consistency::Eventual;
+    // `converged` and `progress` have compared dumps last. But `progress` has compared digests before its writes, when
+    // restarted servers may agree only because none has committed anything yet.
+    let is_piped = experiment.settings.server_program.piped().is_some();
+    if !has_changed && !is_piped || Reach::now(experiment).obstacle.is_some() {
+        return Ok(None);
+    }
+    // Servers that imitate the blocks of the built-in gossip servers each have a chain of their own.
+    let compares_chains = is_eventual && is_piped && has_opaque_blocks(&shown_chains(experiment)?);
+    let compares_state = are_comparable(experiment) && (has_changed || !is_eventual);
+    if !compares_chains && !compares_state {
+        return Ok(None);
+    }
+    experiment.begin_stage("compare the servers")?;
+    experiment.judge.begin_check();
+    let begin = experiment.cluster.now();
+    let limit = if is_eventual { experiment.convergence_limit() } else { progress_limit(experiment) };
+    let Stabilized { components, mut difference, .. } = let_servers_agree(experiment, limit)?;
+    end_rounds(experiment, &components)?;
+    // Requests that still wait to be decided are no difference.
+    difference.take_if(|it| !experiment.settings.is_sampled() && !matches!(it, Disagreement::Digests(_)));
+    difference.take_if(|_| !compares_state);
+    if compares_chains && difference.is_none() {
+        difference = await_equal_dumps(experiment, limit)?.difference;
+    }
+    let Some(difference) = difference else {
+        rely_on_dumps(experiment, &experiment.compared_views())?;
+        return Ok(None);
+    };
+    let violation = describe_divergence(limit, &difference);
+    Ok(Some(unless_excused(experiment, evidence, begin, &experiment.replicas(), violation)))
+}
+
+fn describe_divergence(limit: Span, difference: &Disagreement) -> PropertyViolation {
     let kind = FailureKind::Divergence { difference: difference.to_string() };
     PropertyViolation::of_kind(format!("the servers did not converge within {limit}: {difference}"), |_| kind)
 }
@@ -309,18 +353,30 @@ fn is_link_needed(cluster: &SimulatedCluster, nodes: &[NodeName], from: NodeName
 fn unfinished_work(experiment: &Experiment, evidence: &Evidence, begin: Time) -> Option<Excuse> {
     // Pending operations excuse servers only if some were answered during the check. Otherwise the servers are not
     // busy, but stuck.
-    let is_answered = |call: &Call| call.succeeded().is_some_and(|answered| answered.at > begin);
-    if experiment.operations.last_of_first_client().is_some() && evidence.operations().iter().any(is_answered) {
+    // The operations of the check itself excuse nothing.
+    let operations = evidence.operations_of_joined_clients();
+    let is_pending = |call: &Call| call.ended.is_none() && !experiment.settings.is_probe_key(call.operation().key());
+    if operations.iter().any(is_pending) && last_answer_to_script(experiment, evidence).is_some_and(|at| at > begin) {
         return Some(Excuse::PendingOperations);
     }
     if experiment.members().len() > experiment.servers.len() { Some(Excuse::MissingMembers) } else { None }
 }
 
-/// The beginning of the keys that [`probe_clients`] writes.
-const PROBE_PREFIX: &str = "verify/";
+/// Returns when an operation other than a probe has last succeeded.
+fn last_answer_to_script(experiment: &Experiment, evidence: &Evidence) -> Option<Time> {
+    let operations = evidence.operations();
+    let of_script = operations.iter().filter(|call| !experiment.settings.is_probe_key(call.operation().key()));
+    of_script.filter_map(|call| Some(call.succeeded()?.at)).max()
+}
 
-pub(super) fn is_probe_key(key: &Value) -> bool {
-    matches!(key, Value::Text(text) if text.starts_with(PROBE_PREFIX))
+/// Returns a write of a new value to the key that a client has for probes.
+pub(super) fn next_probe(experiment: &mut Experiment, client: NodeName) -> Operation {
+    Operation::Put { key: experiment.settings.probe_key(client), value: next_probe_value(experiment) }
+}
+
+fn next_probe_value(experiment: &mut Experiment) -> Value {
+    experiment.repetitions.progress_checks += 1;
+    Value::text(&experiment.repetitions.progress_checks.to_string())
 }
 
 /// An operation of [`probe_clients`] that did not get the right response.
@@ -343,9 +399,9 @@ pub(super) fn probe_clients(
     clients: &[NodeName],
     deadline: Time,
 ) -> Result<Option<FailedProbe>, RunError> {
-    experiment.repetitions.progress_checks += 1;
-    let value = Value::text(&experiment.repetitions.progress_checks.to_string());
-    let key = |client: &NodeName| Value::text(&format!("{PROBE_PREFIX}{client}"));
+    let value = next_probe_value(experiment);
+    let keys: BTreeMap<_, _> = clients.iter().map(|client| (*client, experiment.settings.probe_key(*client))).collect();
+    let key = |client: &NodeName| keys[client].clone();
     let put = |client: &NodeName| Operation::Put { key: key(client), value: value.clone() };
     let get = |client: &NodeName| Operation::Get { key: key(client) };
     for operation in [&put as &dyn Fn(&NodeName) -> Operation, &get] {
@@ -380,11 +436,22 @@ fn await_probe(
     client: NodeName,
     operation: &Operation,
     mut ticket: OperationTicket,
-    deadline: Time,
+    mut deadline: Time,
 ) -> Result<Option<Completion>, RunError> {
+    let limit = progress_limit(experiment);
+    let begin = experiment.cluster.now();
     let mut pauses = PollPauses::new();
     loop {
         let completion = await_answer_until(experiment, ticket, deadline)?;
+        // A probe that has waited behind operations of the script gets its time after the last of them.
+        if completion.is_none()
+            && let Some(evidence) = experiment.evidence.as_ref().filter(|_| experiment.workloads.running.is_none())
+            && let Some(last) = last_answer_to_script(experiment, evidence).filter(|last| *last > begin)
+            && last + limit > deadline
+        {
+            deadline = last + limit;
+            continue;
+        }
         let is_unknown = matches!(&completion, Some(Completion::Error(error)) if error.code == ErrorCode::TIMEOUT);
         let now = experiment.cluster.now();
         if !is_unknown || !experiment.cluster.capabilities(client).network || now >= deadline {
@@ -399,7 +466,9 @@ fn await_probe(
 fn claims_other_state(completion: &Completion) -> bool {
     match completion {
         Completion::Ok(_) => true,
-        Completion::Error(error) => error.code == ErrorCode::DEPENDENCIES_NOT_SATISFIED,
+        Completion::Error(error) => {
+            [ErrorCode::DEPENDENCIES_NOT_SATISFIED, ErrorCode::KEY_DOES_NOT_EXIST].contains(&error.code)
+        }
     }
 }
 
@@ -423,9 +492,71 @@ fn probe_violation(completion: Option<&Completion>, value: &Value, consistency: 
     }
 }
 
+/// The servers that the faults in force leave to a check.
+pub(super) struct Reach {
+    /// Those that run, and have no fault that work could set off.
+    pub servers: Vec<NodeName>,
+    /// A fault that keeps servers away or apart, as a clause that can follow "because".
+    pub obstacle: Option<String>,
+    faults: ActiveFaults,
+}
+
+impl Reach {
+    /// Returns all replicas, whatever their links do.
+    pub fn whole(experiment: &Experiment) -> Self {
+        Self { servers: experiment.replicas(), obstacle: None, faults: ActiveFaults::default() }
+    }
+
+    pub fn now(experiment: &Experiment) -> Self {
+        let cluster = &experiment.cluster;
+        let fault_of = |server: NodeName| {
+            if !cluster.is_running(server) || !cluster.runs_program(server) {
+                Some(experiment.render(Excuse::NotRunning(server)))
+            } else if cluster.has_pending_crash(server) {
+                Some(experiment.render(format_args!("a crash of {server} is scheduled")))
+            } else if cluster.has_disk_fault(server) {
+                Some(experiment.render(format_args!("the disk of {server} has a fault")))
+            } else {
+                None
+            }
+        };
+        let faults = experiment.active_faults();
+        let mut servers = experiment.replicas();
+        // Servers of other services may be what the replicas keep their data in.
+        let obstacle = experiment.servers().into_iter().find_map(fault_of);
+        let obstacle = obstacle.or_else(|| Some(experiment.render(faults.separation_of_servers()?)));
+        servers.retain(|server| fault_of(*server).is_none());
+        Self { servers, obstacle, faults }
+    }
+
+    /// Returns whether the writes that `other` has acknowledged can reach a server.
+    pub fn connects(&self, server: NodeName, other: NodeName) -> bool {
+        self.servers.contains(&other) && !self.faults.separates(server, other)
+    }
+}
+
+/// Ends all faults, when nothing of the script follows. Returns whether a fault had kept servers away or apart.
+pub(super) fn recover_for_good(experiment: &mut Experiment) -> Result<bool, RunError> {
+    // What the script has begun must end under the script's faults.
+    await_pending_operations(experiment)?;
+    while let Some(due) = experiment.intercepts.next_due() {
+        wait(experiment, due.max(experiment.cluster.now()) - experiment.cluster.now())?;
+    }
+    // The work of a check must not count as the event that the script has waited for.
+    let unused = experiment.take_unused_conditions();
+    experiment.warn_of_unused(unused)?;
+    let had_obstacle = Reach::now(experiment).obstacle.is_some();
+    if had_obstacle || !experiment.active_faults().links.is_empty() {
+        experiment.begin_stage("end all faults")?;
+        clear_faults(experiment)?;
+        experiment.cluster.reset_pace();
+    }
+    Ok(had_obstacle)
+}
+
 /// Heals the links and disks, cancels crashes, restarts dead servers and resumes paused ones. Delays, rates and
 /// clocks stay as they are.
-pub(super) fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
+fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.cluster.heal()?;
     experiment.cluster.call_off_crashes();
     restore_connections(experiment)?;

@@ -6,8 +6,9 @@ use splitbrain_checker::workload::is_conclusive;
 use splitbrain_core::base::{NodeName, Span, Time};
 
 use crate::commands::workloads::access::{addressed_servers, has_lost_access};
-use crate::execution::{advance, advance_or_idle, wait};
-use crate::state::{Experiment, PlannedRead, ReadBack, WorkloadClient, WorkloadRun};
+use crate::execution::{advance, wait};
+use crate::state::{Experiment, ReadBack, Retries, WorkloadClient, WorkloadRun};
+use crate::system::{self, Readers};
 use splitbrain_orchestrator::RunError;
 
 /// The time in which the cluster can recover before the final requests.
@@ -101,36 +102,35 @@ fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError
     wait(experiment, recovery)?;
     let run = experiment.workloads.running.as_ref().expect("it still runs");
     let servers = servers_to_read(experiment, run);
-    let mut plan = ReadBack::new(&servers, requests.len(), experiment.cluster.now());
-    plan.waits_for_every_server = run.workload.waits_for_every_server();
-    let client_count = add_readers(experiment, &servers);
-    // For each client, its read and the index of that read among the operations.
-    let mut open: Vec<Option<(PlannedRead, usize)>> = vec![None; client_count];
-    loop {
+    let retries = if run.workload.waits_for_every_server() { Retries::AtEveryServer } else { Retries::UntilOneAnswers };
+    let plan = ReadBack::new(&servers, requests.len(), retries, experiment.cluster.now());
+    let routes = add_readers(experiment, &servers);
+    system::read_back(experiment, plan, &routes, &mut WorkloadReaders { requests, open: vec![0; routes.len()] })
+}
+
+/// The clients of the running workload, while they read back.
+struct WorkloadReaders {
+    /// The request for each key.
+    requests: Vec<serde_json::Value>,
+    /// For each client, the index of its last read among the operations.
+    open: Vec<usize>,
+}
+
+impl Readers for WorkloadReaders {
+    fn begin(&mut self, experiment: &mut Experiment, reader: usize, _: NodeName, key: usize) -> Result<(), RunError> {
         let run = experiment.workloads.running.as_mut().expect("it still runs");
-        let now = experiment.cluster.now();
-        for (client, open) in open.iter_mut().enumerate() {
-            let server = run.clients[client].server;
-            match open.take_if(|(_, index)| run.operations[*index].ended.is_some()) {
-                Some((read, index)) if is_conclusive(&run.operations[index]) => plan.note_success(server, read, now),
-                Some((read, _)) => plan.note_failure(server, read, now),
-                None => {}
-            }
-            if open.is_none()
-                && let Some(read) = plan.take(server, now)
-            {
-                let index = run.read_back(&mut experiment.cluster, client, requests[read.key].clone())?;
-                *open = Some((read, index));
-            }
-        }
-        let idle = run.clients.iter().zip(&open).filter(|(_, open)| open.is_none());
-        let until = match idle.filter_map(|(client, _)| plan.next_due(client.server)).min() {
-            Some(due) => due,
-            // A response or a timeout ends this wait.
-            None if run.is_waiting() => Time(u64::MAX),
-            None => return Ok(()),
-        };
-        advance_or_idle(experiment, until)?;
+        self.open[reader] = run.read_back(&mut experiment.cluster, reader, self.requests[key].clone())?;
+        Ok(())
+    }
+
+    fn take_end(&mut self, experiment: &mut Experiment, reader: usize) -> Option<bool> {
+        let read = &experiment.workloads.running.as_ref().expect("it still runs").operations[self.open[reader]];
+        read.ended.map(|_| is_conclusive(read))
+    }
+
+    /// The workload itself ends the requests that time out.
+    fn next_due(&self, _: &Experiment) -> Option<Time> {
+        None
     }
 }
 
@@ -151,8 +151,8 @@ fn servers_to_read(experiment: &Experiment, run: &WorkloadRun) -> Vec<NodeName> 
 }
 
 /// Gives each of these servers at least [`READERS`] clients, also one that has joined during the workload. Returns the
-/// number of all clients.
-fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> usize {
+/// server of each client.
+fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> Vec<Vec<NodeName>> {
     let clients = &mut experiment.workloads.running.as_mut().expect("it still runs").clients;
     for &server in servers {
         let existing = clients.iter().filter(|client| client.server == server).count();
@@ -164,5 +164,5 @@ fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> usize {
     for client in clients.iter_mut().filter(|client| servers.contains(&client.server)) {
         client.is_answered = false;
     }
-    clients.len()
+    clients.iter().map(|client| vec![client.server]).collect()
 }

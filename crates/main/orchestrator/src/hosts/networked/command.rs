@@ -13,6 +13,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use splitbrain_core::base::SystemError;
+use splitbrain_core::base::byte_text::{length_of_whole_characters, text_of_bytes};
 use splitbrain_core::late_output::{LateOutput, read_part};
 use splitbrain_core::wire::supervisor::{CommandExit, output_files};
 
@@ -176,7 +177,9 @@ fn read_result(code: Option<i32>, outputs: &[(File, u64)]) -> io::Result<Command
 fn read_text(output: Option<&(File, u64)>) -> io::Result<String> {
     let Some((file, length)) = output else { return Ok(String::new()) };
     let bytes = read_part(file, 0..MAX_OUTPUT_BYTES.min(*length))?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    // The limit may have split a character.
+    let end = if *length > MAX_OUTPUT_BYTES { length_of_whole_characters(&bytes) } else { bytes.len() };
+    Ok(text_of_bytes(&bytes[..end]))
 }
 
 /// Returns the process group of a command.

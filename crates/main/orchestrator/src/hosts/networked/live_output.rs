@@ -3,6 +3,8 @@
 use std::fs::File;
 use std::io;
 
+use splitbrain_core::base::byte_text::text_of_bytes;
+
 use splitbrain_core::late_output::read_part;
 use splitbrain_core::wire::supervisor::output_files;
 
@@ -58,13 +60,13 @@ impl LiveOutput {
         let (complete, rest) = bytes.split_at(last_newline + 1);
         let mut lines = std::mem::replace(&mut self.partial_line, rest.to_vec());
         lines.extend(complete);
-        Ok(String::from_utf8_lossy(&lines).into_owned())
+        Ok(text_of_bytes(&lines))
     }
 
     /// Returns what has been read after the last newline.
     #[must_use]
     pub fn partial_line(&self) -> String {
-        String::from_utf8_lossy(&self.partial_line).into_owned()
+        text_of_bytes(&self.partial_line)
     }
 
     /// Returns whether the command has written more than is read.

@@ -7,6 +7,7 @@ mod etcd;
 mod redis;
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::byte_text::text_of_bytes;
 use splitbrain_core::gateway::{ClientCommands, Gateway};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::request::{CompareAndSetOk, ReadOk, WriteOk};
@@ -33,7 +34,7 @@ impl Encoding {
 
     /// Reads what [`Self::text_of`] has written. Text that is no JSON comes from another client, and is taken as a string.
     fn value_of(self, bytes: &[u8]) -> Value {
-        let text = || Value::text(&String::from_utf8_lossy(bytes));
+        let text = || Value::text(&text_of_bytes(bytes));
         match self {
             Self::Json => serde_json::from_slice(bytes).unwrap_or_else(|_| text()),
             Self::Text => text(),

@@ -1,0 +1,216 @@
+//! Records which views of a server's state are known to show writes.
+//!
+//! Either of two facts proves that:
+//! 1. One entry has the key and the value of an acknowledged write, each as whole words.
+//! 2. The view of one server has changed while clients or commands were at work.
+//!
+//! Deliberately missing: a test that a view shows *all* writes. One that changes for another reason, such as a
+//! timestamp, passes too.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use splitbrain_core::base::NodeName;
+use splitbrain_orchestrator::{ServerProgram, SystemPart};
+
+use crate::state::Experiment;
+
+/// How many of the latest writes are searched for in a dump. The search takes their number times the size of the dump.
+const MAX_SEARCHED_WRITES: usize = 64;
+
+/// A way in which a server shows its state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StateView {
+    Store,
+    Chain,
+    Digest,
+}
+
+impl StateView {
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::Store => "store",
+            Self::Chain => "chain",
+            Self::Digest => "digest",
+        }
+    }
+}
+
+/// A line that is void unless one of some views can show writes.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct Doubt {
+    pub line: usize,
+    pub is_optional: bool,
+    pub views: Vec<StateView>,
+}
+
+/// What a run has seen of the views.
+#[derive(Default)]
+pub struct DumpFacts {
+    /// The views with the first fact, and those with the second.
+    naming: BTreeSet<StateView>,
+    changing: BTreeSet<StateView>,
+    /// The views that have had an entry.
+    filled: BTreeSet<StateView>,
+    first_sightings: BTreeMap<(StateView, NodeName), Sighting>,
+    /// The number of commands and typed lines, which may have written what the history does not show.
+    other_writes: u64,
+    doubts: BTreeSet<Doubt>,
+    /// The parts that a console has shown without a pattern for their end, each with the first line that asked for it.
+    pub without_end: BTreeMap<SystemPart, usize>,
+}
+
+#[derive(Clone, Copy)]
+struct Sighting {
+    /// A number that grows with all work of clients and commands.
+    activity: u64,
+    fingerprint: u64,
+}
+
+impl DumpFacts {
+    /// Returns whether a store has shown a key and a value as a client wrote them.
+    pub fn store_names_writes(&self) -> bool {
+        self.naming.contains(&StateView::Store)
+    }
+
+    pub fn has_had_entry(&self, view: StateView) -> bool {
+        self.filled.contains(&view)
+    }
+
+    pub fn note_other_write(&mut self) {
+        self.other_writes += 1;
+    }
+
+    pub fn add_doubt(&mut self, doubt: Doubt) {
+        self.doubts.insert(doubt);
+    }
+
+    /// Takes the doubts that no fact has resolved.
+    pub fn take_doubts(&mut self) -> Vec<Doubt> {
+        let doubts = std::mem::take(&mut self.doubts);
+        doubts.into_iter().filter(|doubt| !doubt.views.iter().any(|view| self.is_proven(*view))).collect()
+    }
+
+    fn is_proven(&self, view: StateView) -> bool {
+        self.naming.contains(&view) || self.changing.contains(&view)
+    }
+
+    fn note_sighting(&mut self, view: StateView, server: NodeName, history_position: u64, content: impl Hash) {
+        let mut hasher = DefaultHasher::new();
+        content.hash(&mut hasher);
+        let now = Sighting { activity: history_position + self.other_writes, fingerprint: hasher.finish() };
+        let first = *self.first_sightings.entry((view, server)).or_insert(now);
+        if first.activity != now.activity && first.fingerprint != now.fingerprint {
+            self.changing.insert(view);
+        }
+    }
+}
+
+impl Experiment {
+    /// Returns whether one of these views is known to show writes.
+    pub fn trusts_any(&self, views: &[StateView]) -> bool {
+        self.has_built_in_servers() || views.iter().any(|view| self.dumps.is_proven(*view))
+    }
+
+    fn has_built_in_servers(&self) -> bool {
+        matches!(self.settings.server_program, ServerProgram::Protocol(_)) && !self.settings.has_own_machine()
+    }
+
+    /// Returns the views by which `stabilize` compares the servers.
+    pub fn compared_views(&self) -> Vec<StateView> {
+        let Some(spec) = self.settings.server_program.networked() else {
+            let has_digest = self.servers.iter().any(|server| self.cluster.digest(*server).is_some());
+            return if has_digest && self.servers.len() > 1 { vec![StateView::Digest] } else { Vec::new() };
+        };
+        let parts = [(SystemPart::Store, StateView::Store), (SystemPart::Chain, StateView::Chain)];
+        parts.into_iter().filter(|(part, _)| spec.offers(*part)).map(|(_, view)| view).collect()
+    }
+
+    pub fn has_acknowledged_write(&self) -> bool {
+        let Some(evidence) = &self.evidence else { return false };
+        evidence.operations().iter().any(|call| call.written().is_some() && call.succeeded().is_some())
+    }
+
+    /// Records the digests that servers have reported.
+    pub fn note_digests(&mut self) {
+        if self.trusts_any(&[StateView::Digest]) {
+            return;
+        }
+        let position = self.evidence.as_ref().map_or(0, |evidence| evidence.position());
+        for &server in &self.servers {
+            if let Some(digest) = self.cluster.digest(server) {
+                self.dumps.note_sighting(StateView::Digest, server, position, digest.0);
+            }
+        }
+    }
+
+    /// Records what a server has shown. `entries` returns the text of each entry.
+    pub(super) fn note_dump(&mut self, view: StateView, server: NodeName, entries: impl FnOnce() -> Vec<String>) {
+        if self.has_built_in_servers() {
+            self.dumps.naming.insert(view);
+        }
+        if self.dumps.naming.contains(&view) {
+            return;
+        }
+        let mut entries = entries();
+        // A store may list its keys in another order each time.
+        entries.sort_unstable();
+        if !entries.is_empty() {
+            self.dumps.filled.insert(view);
+        }
+        let position = self.evidence.as_ref().map_or(0, |evidence| evidence.position());
+        self.dumps.note_sighting(view, server, position, &entries);
+        let Some(evidence) = &self.evidence else { return };
+        let operations = evidence.operations();
+        let acknowledged = operations.iter().rev().filter(|call| call.succeeded().is_some());
+        let writes = acknowledged.filter_map(|call| Some((call.operation().key(), call.written()?)));
+        for (key, value) in writes.take(MAX_SEARCHED_WRITES) {
+            let (key, value) = (key.to_string(), value.to_string());
+            if entries.iter().any(|entry| names_write(entry, &key, &value)) {
+                self.dumps.naming.insert(view);
+                return;
+            }
+        }
+    }
+}
+
+/// Returns whether an entry has a key, and after it a value.
+fn names_write(entry: &str, key: &str, value: &str) -> bool {
+    text_after_words(entry, key).is_some_and(|rest| text_after_words(rest, value).is_some())
+}
+
+/// Returns what follows the first occurrence of `words` that is not part of a longer word.
+fn text_after_words<'t>(text: &'t str, words: &str) -> Option<&'t str> {
+    text.match_indices(words).find_map(|(start, _)| {
+        let rest = &text[start + words.len()..];
+        (!text[..start].ends_with(char::is_alphanumeric) && !rest.starts_with(char::is_alphanumeric)).then_some(rest)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_entry_names_a_write_only_with_its_key_and_its_value_as_whole_words() {
+        for entry in ["a 1", "put a 1 (c1, request 4)", "user:a {\"value\": 1}"] {
+            assert!(names_write(entry, "a", "1"), "{entry}");
+        }
+        for entry in ["version 1", "not a directory", "a 12", "data 1", "error 1: not a file"] {
+            assert!(!names_write(entry, "a", "1"), "{entry}");
+        }
+    }
+
+    #[test]
+    fn only_a_change_of_one_server_during_work_is_proof() {
+        let [s1, s2] = [1, 2].map(NodeName::server);
+        for (server, position, content, is_proof) in
+            [(s1, 2, "b", true), (s1, 2, "a", false), (s1, 0, "b", false), (s2, 2, "b", false)]
+        {
+            let mut facts = DumpFacts::default();
+            facts.note_sighting(StateView::Chain, s1, 0, "a");
+            facts.note_sighting(StateView::Chain, server, position, content);
+            assert_eq!(facts.is_proven(StateView::Chain), is_proof, "{server} {position} {content}");
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Makes the reads that a [`ReadBack`] plans, for workloads and for `verify all`.
+
+use splitbrain_core::base::{NodeName, Time};
+use splitbrain_orchestrator::RunError;
+
+use crate::execution::advance_or_idle;
+use crate::state::{Experiment, PlannedRead, ReadBack};
+
+/// Clients that each make one read at a time. They are known by their indices.
+pub trait Readers {
+    /// Lets a reader ask a server for the key with this index.
+    fn begin(
+        &mut self,
+        experiment: &mut Experiment,
+        reader: usize,
+        server: NodeName,
+        key: usize,
+    ) -> Result<(), RunError>;
+
+    /// Once the read of a reader has ended, returns whether its result is final.
+    fn take_end(&mut self, experiment: &mut Experiment, reader: usize) -> Option<bool>;
+
+    /// Returns when a read ends although no event says so.
+    fn next_due(&self, experiment: &Experiment) -> Option<Time>;
+}
+
+/// Lets time pass until a plan has no read left. `routes` has the servers of each reader.
+pub fn read_back(
+    experiment: &mut Experiment,
+    mut plan: ReadBack,
+    routes: &[Vec<NodeName>],
+    readers: &mut impl Readers,
+) -> Result<(), RunError> {
+    let mut routes = routes.to_vec();
+    let mut open: Vec<Option<(NodeName, PlannedRead)>> = vec![None; routes.len()];
+    loop {
+        let now = experiment.cluster.now();
+        for (reader, (open, servers)) in open.iter_mut().zip(&mut routes).enumerate() {
+            if let Some((server, read)) = *open {
+                match readers.take_end(experiment, reader) {
+                    Some(true) => plan.note_success(server, read, now),
+                    Some(false) => plan.note_failure(server, read, now),
+                    None => continue,
+                }
+                // The servers of a reader take turns.
+                servers.rotate_left(1);
+            }
+            *open = servers.iter().find_map(|server| Some((*server, plan.take(*server, now)?)));
+            if let Some((server, read)) = *open {
+                readers.begin(experiment, reader, server, read.key)?;
+            }
+        }
+        let idle = routes.iter().zip(&open).filter(|(_, open)| open.is_none());
+        let planned = idle.flat_map(|(servers, _)| servers).filter_map(|server| plan.next_due(*server));
+        let until = match planned.chain(readers.next_due(experiment)).min() {
+            Some(due) => due.max(experiment.cluster.now()),
+            // A response or a timeout ends this wait.
+            None if open.iter().any(Option::is_some) => Time(u64::MAX),
+            None => return Ok(()),
+        };
+        advance_or_idle(experiment, until)?;
+    }
+}
