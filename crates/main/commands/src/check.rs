@@ -53,12 +53,16 @@ pub fn check(statements: &[Statement], chosen: Option<&'static Protocol>) -> Vec
 #[must_use]
 pub fn find_unmet_need(statements: &[Statement]) -> Option<String> {
     let mut script = ScriptCheck::new(statements, None);
+    let mut immovable = None;
     for statement in statements {
+        immovable = immovable.or_else(|| script.requests.system.immovable_client(statement));
         script.check_line(statement);
     }
+    let of_client =
+        immovable.map(|client| format!("`joinClient` cannot move {client}, whose program chooses its server"));
     let has_other_errors =
         script.diagnostics.len() > script.unmet_needs.len() || !check_fault_periods(statements).is_empty();
-    if has_other_errors { None } else { script.unmet_needs.into_iter().next() }
+    if has_other_errors { None } else { script.unmet_needs.into_iter().next().or(of_client) }
 }
 
 /// Follows a script line by line, and collects its errors.

@@ -69,6 +69,15 @@ impl SystemCheck {
         self.spec.as_ref().is_some_and(|spec| spec.offers(SystemPart::Leader))
     }
 
+    /// Returns the client that the next line has to move to another server, if its own program chooses the server.
+    pub fn immovable_client(&self, statement: &Statement) -> Option<NodeName> {
+        let client = statement.action.facts().joins.filter(|_| !statement.is_optional)?;
+        let spec = self.clients.get(&client)?.as_ref()?;
+        let is_typed = |part| matches!(spec.source_of(part), Some(PartSource::Console(_)));
+        let chooses_server = !spec.client.is_empty() && (is_typed(SystemPart::Put) || is_typed(SystemPart::Get));
+        chooses_server.then_some(client)
+    }
+
     /// Returns the error in the next line, if it has one.
     pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
         if self.is_from_file && !statement.is_of_system && statement.action.node_spec().is_some() {
