@@ -18,12 +18,25 @@ const NO_TRANSCRIPT: &str = "no transcript was compared";
 fn assert_warns(folder: &Project, options: &[&str], warning: &str) {
     let allowed = folder.test(options);
     assert!(allowed.code == 0 && allowed.out.contains(warning), "{allowed:?}");
-    let reports = ["--deny-warnings", "--format=json", "--junit=j.xml", "--html=html", "--summary=s.md"];
+    assert_reported(folder, &[options, &["--deny-warnings"]].concat(), warning, (1, "<failure "));
+}
+
+/// Checks that a suite is undecided for this reason in every report.
+#[track_caller]
+fn assert_undecided(folder: &Project, options: &[&str], reason: &str) {
+    let output = folder.test(options);
+    assert!(output.code == 5 && output.out.contains(reason), "{output:?}");
+    assert_reported(folder, options, reason, (5, "<error "));
+}
+
+#[track_caller]
+fn assert_reported(folder: &Project, options: &[&str], warning: &str, (code, element): (i32, &str)) {
+    let reports = ["--format=json", "--junit=j.xml", "--html=html", "--summary=s.md"];
     let denied = folder.test(&[options, &reports].concat());
-    assert_eq!(denied.code, 1, "{denied:?}");
+    assert_eq!(denied.code, code, "{denied:?}");
     for (report, sign) in [
-        (denied.out, r#""exit_code":1"#),
-        (folder.read("j.xml"), "<failure "),
+        (denied.out, &*format!(r#""exit_code":{code}"#)),
+        (folder.read("j.xml"), element),
         (folder.read("html/index.html"), "✗"),
         (folder.read("s.md"), "✗"),
     ] {
@@ -58,14 +71,15 @@ fn every_report_counts_checks_files_cases_and_seeds() {
 }
 
 #[test]
-fn a_case_in_which_no_check_held_is_warned_of() {
+fn a_case_whose_checks_were_all_skipped_is_undecided() {
     // A single gossip server has no other to agree with.
     let folder = Project::with_scripts(&[("a.txt", "cluster servers=1\nstabilize\n")]);
-    assert_eq!(folder.test(&["--accept", "--golden=expectations", "--deny-warnings"]).code, 1);
+    let reason = "no check held and no golden file was compared";
+    let accepting = folder.test(&["--accept", "--golden=expectations"]);
+    assert!(accepting.code == 5 && accepting.out.contains(reason), "{accepting:?}");
     assert!(!folder.has("snapshots"));
-    let warning = "no check held and no golden file was compared";
-    assert!(folder.test(&["--accept", "--golden=expectations"]).out.contains(warning));
-    assert_warns(&folder, &[], warning);
+    folder.write("snapshots/a/transcript.txt", "# expectations only\n");
+    assert_undecided(&folder, &[], reason);
 }
 
 #[needs(ptrace)]
@@ -85,7 +99,7 @@ fn a_load_without_a_workload_fails_but_is_no_check() {
 }
 
 #[test]
-fn a_deleted_transcript_is_warned_of() {
+fn a_deleted_transcript_is_undecided() {
     let protocols = format!("protocol gossip raft\n{EXPECTS}");
     let cases = [
         (SNAPSHOT, "snapshots/a/transcript.txt", "the case has other golden files"),
@@ -96,7 +110,7 @@ fn a_deleted_transcript_is_warned_of() {
         let folder = Project::accepted(&[("a.txt", script)]);
         let path = folder.join(deleted);
         fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path)).unwrap();
-        assert_warns(&folder, &[], &format!("transcript.txt is missing, although {sign}"));
+        assert_undecided(&folder, &[], &format!("transcript.txt is missing, although {sign}"));
         assert_eq!(folder.test(&["--accept", "--golden=expectations", "--deny-warnings"]).code, 0);
         assert_eq!(folder.test(&["--deny-warnings"]).code, 0);
     }
@@ -112,7 +126,11 @@ fn a_wrong_directory_of_golden_files_is_noticed() {
     }
     assert_eq!(folder.test(&["--snapshots=tests/golden", "--accept", "--deny-warnings"]).code, 0);
     assert_eq!(folder.test(&["--snapshots=tests/golden", "--deny-warnings"]).code, 0);
-    assert_warns(&folder, &["--snapshots=tests", "scripts/a.txt", "--filter=a"], "no script has a transcript there");
+    assert_undecided(
+        &folder,
+        &["--snapshots=tests", "scripts/a.txt", "--filter=a"],
+        "no script has a transcript there",
+    );
 }
 
 #[test]
@@ -123,21 +141,20 @@ fn a_filter_without_a_match_is_warned_of() {
 }
 
 #[test]
-fn shards_warn_if_all_of_them_skip_everything() {
+fn shards_are_undecided_if_all_of_them_skip_everything() {
     let folder = Project::with_scripts(&[("a.txt", "# master test: skip slow\n")]);
-    assert_warns(&folder, &["--shard=1/2"], "the cases of all shards are skipped");
+    assert_undecided(&folder, &["--shard=1/2"], "the cases of all shards are skipped");
     folder.write("scripts/b.txt", EXPECTS);
     assert_eq!(folder.test(&["--shard=1/2", "--deny-warnings"]).code, 0);
 }
 
 #[test]
-fn a_client_without_a_server_is_expected_once_the_transcript_shows_that() {
+fn a_client_without_a_server_is_a_result_that_golden_files_show() {
     let script = "cluster servers=2 clients=1\nput c1 x 1\nkill s1\nput c1 x 2\nget c1 x\n";
     let folder = Project::with_scripts(&[("a.txt", script)]);
-    assert_eq!(folder.test(&["--accept", "--deny-warnings"]).code, 1);
-    assert!(folder.test(&["--accept"]).out.contains("the client is not connected to any server"));
+    assert_eq!(folder.test(&["--accept", "--deny-warnings"]).code, 0);
+    assert!(folder.read("snapshots/a/transcript.txt").contains("! write-failed"));
     assert_eq!(folder.test(&["--deny-warnings", "--seeds=1..2"]).code, 0);
-    fs::remove_dir_all(folder.join("snapshots")).unwrap();
-    assert_eq!(folder.test(&["--accept", "--golden=printed"]).code, 0);
-    assert_eq!(folder.test(&["--deny-warnings"]).code, 1);
+    folder.write("scripts/a.txt", script.replace("kill s1", "kill s2"));
+    assert_eq!(folder.test(&[]).code, 1);
 }

@@ -70,12 +70,14 @@ fn cases_that_fail_differently_are_all_explained() {
 
 #[test]
 fn a_warning_of_all_cases_is_printed_once() {
-    let folder =
-        Project::with_scripts(&[("a.txt", "param n = 1 | 2 | 3\ncluster servers=$n\nrestart s1\nexpect alive s1\n")]);
+    let folder = Project::with_scripts(&[(
+        "a.txt",
+        "param n = 1 | 2 | 3\ncluster servers=$n\nexpect alive s1\nwhen s1 dies: heal\n",
+    )]);
     let output = folder.test(&["--summary", "s.md"]);
-    let counts = (output.out.matches("is alive").count(), output.out.matches("with 1 warning as above").count());
+    let counts = (output.out.matches("never occurred").count(), output.out.matches("with 1 warning as above").count());
     assert_eq!(counts, (1, 2), "{output:?}");
-    assert!(folder.read("s.md").contains("first (in 3 cases)"));
+    assert!(folder.read("s.md").contains("never occurred (in 3 cases)"));
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod html_reports;
 mod init;
 mod kinds;
 mod matrix;
+mod misses;
 mod outcomes;
 mod protocols;
 mod reports;

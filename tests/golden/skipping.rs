@@ -34,7 +34,7 @@ fn a_suite_of_skipped_scripts_is_undecided() {
         ("b.yaml", "---\n# master test: skip slow\nsteps: []\n"),
         ("c.txt", "\u{feff}// master test: skip slow\r\n"),
     ]);
-    assert_eq!([folder.test(&[]).code, folder.test(&["--shard=1/2"]).code], [5, 0]);
+    assert_eq!([folder.test(&[]).code, folder.test(&["--shard=1/2"]).code], [5, 5]);
 }
 
 #[test]

@@ -94,7 +94,7 @@ fn accept_requires_the_snapshots_option() {
 fn a_script_through_a_pipe_is_named_as_one() {
     let folder = Project::new();
     let output = golden(&folder.run(&["--snapshots", "."], SCRIPT));
-    assert!(output.contains("failed: standard input:7: the snapshot `stores` has no golden file"), "{output}");
+    assert!(output.contains("failed: standard input:7: ./stores.txt: there is no golden file"), "{output}");
 }
 
 #[test]
@@ -103,7 +103,11 @@ fn a_golden_file_that_cannot_be_read_or_written_is_named() {
     fs::create_dir_all(folder.join("golden/stores.txt")).unwrap();
     let output = run(&folder, SCRIPT, &["--snapshots", "golden"]);
     assert_eq!(output.status.code(), Some(4), "{}", golden(&output));
-    assert!(golden(&output).contains("error: could not read golden/stores.txt: "), "{}", golden(&output));
+    assert!(
+        golden(&output).contains("error: could not read the golden file golden/stores.txt: "),
+        "{}",
+        golden(&output)
+    );
     let output = run(&folder, SCRIPT, &["--snapshots", "a.txt", "--accept"]);
     assert_eq!(output.status.code(), Some(4), "{}", golden(&output));
     assert!(golden(&output).contains("error: could not "), "{}", golden(&output));

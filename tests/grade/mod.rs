@@ -307,19 +307,56 @@ fn golden_files_decide_where_a_script_has_no_check() {
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn golden_files_that_are_not_found_cause_a_warning() {
-    let project = course("");
-    project.write("scripts/a.txt", "run \"python3 register.py\"\ncluster servers=1\nexpect alive s1\nsnapshot end\n");
-    project.write("saves/register.py", include_str!("../../examples/register.py"));
+fn golden_files_that_are_not_found_are_refused() {
+    let project = shell_course();
+    let assert_refused = |options: &[&str], reason: &str| {
+        let output = golden(&grade(&project, &[options, &["right"]].concat()));
+        assert!(output.starts_with("exit code: 2") && output.contains(reason), "{output}");
+        assert!(!project.has("grades"));
+    };
     project.write("goldens/other/transcript.txt", "");
-    let options = ["--snapshots", "goldens", "--resume", "--deny-warnings", "saves"];
-    let output = golden(&grade(&project, &options));
-    assert!(output.starts_with("exit code: 1") && output.contains("no directory for any script"), "{output}");
-    assert!(output.contains("based on: 1 check held; 0 golden files compared; 1 of 1 run passed\n"), "{output}");
-    project.write("scripts/b.txt", "run \"python3 register.py\"\ncluster servers=1\n");
-    project.write("goldens/b/transcript.txt", "# printed lines only\n");
-    let output = golden(&grade(&project, &options));
-    assert!(output.contains("warning: a (saves): the snapshots were not compared"), "{output}");
+    assert_refused(&["--snapshots", "goldens"], "no directory for any script");
+    let script = "run \"sh server.sh\" network=ip store=true\ncluster servers=1\nsnapshot first\nsnapshot second\n";
+    project.write("scripts/alive.txt", script);
+    assert_refused(&[], "`snapshot first` checks nothing without a golden file");
+    assert_refused(&["--snapshots", "goldens"], "alive/first.txt does not exist");
+    project.write("goldens/alive/first.txt", "s1: one\n");
+    assert_refused(&["--snapshots", "goldens"], "alive/second.txt does not exist");
+}
+
+/// Returns a project with one script, and a submission whose client acknowledges writes of `x`, and then forgets them.
+fn forgetful_course(lines: &str) -> Project {
+    let system = r#"run "sleep 999" client="sh client.sh" agreement consensus network=localhost
+console put "put {key} {value}" ok="^stored" unknown="^gave up"
+console get "get {key}" ok="^value (.*)" missing="^absent"
+cluster servers=1 clients=1
+"#;
+    let client = "while read -r verb key value; do\n\
+        case $verb$key in putx) echo stored ;; puty) echo gave up ;; *) echo absent ;; esac\ndone\n";
+    Project::with_files(&[("scripts/a.txt", &format!("{system}{lines}\n")), ("forgets/client.sh", client)])
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn a_stale_read_earns_no_points_and_is_named_beside_a_later_failure() {
+    let project = forgetful_course("must put c1 x 1\nget c1 x");
+    assert_marks(&project, &[], &[("forgets", "0 of 1", "not linearizable")]);
+    let project = forgetful_course("must put c1 x 1\nget c1 x\nmust put c1 y 2\nverify linearizable");
+    assert_marks(&project, &[], &[("forgets", "0 of 1", "expected `put c1 y 2` to succeed")]);
+    for report in ["forgets/report.txt", "forgets/results.json", "index.html"] {
+        assert!(project.read(format!("grades/{report}")).contains("also: not linearizable"), "{report}");
+    }
+}
+
+#[needs(python3, namespaces, ptrace)]
+#[test]
+fn a_miss_earns_no_points_if_a_golden_file_depends_on_it() {
+    let project = forgetful_course("must put c1 x 1\nwhen s1 dies: heal");
+    project.write("goldens/a/transcript.txt", "# expectations only\n");
+    let options = ["--snapshots", "goldens", "--resume"];
+    assert_marks(&project, &options, &[("forgets", "1 of 1", "")]);
+    project.write("goldens/a/transcript.txt", "# printed lines only\n");
+    assert_marks(&project, &options, &[("forgets", "0 of 1", "no verdict")]);
 }
 
 #[needs(python3, namespaces, ptrace)]
@@ -553,13 +590,13 @@ fn grade_with_wipe(network: &str, commands: &str) -> String {
 
 #[needs(python3, namespaces, ptrace)]
 #[test]
-fn a_file_that_survives_a_wipe_causes_a_warning() {
+fn a_file_that_survives_a_wipe_earns_no_points() {
     for file in ["/tmp/rows", "/submission/rows", "/submission/input"] {
         let output = grade_with_wipe("ip", &format!("echo 2 > {file}"));
-        assert!(output.starts_with("exit code: 1") && output.contains(&format!("such as {file:?}")), "{output}");
+        assert!(output.contains("0 of 1 run passed") && output.contains(&format!("such as {file:?}")), "{output}");
     }
     let output = grade_with_wipe("ip", "echo s2 > /tmp/voted.lock");
-    assert!(output.starts_with("exit code: 1") && output.contains(r#"such as "/tmp/voted.lock"#), "{output}");
+    assert!(output.contains("0 of 1 run passed") && output.contains(r#"such as "/tmp/voted.lock"#), "{output}");
     let output = grade_with_wipe("ip", "touch /tmp/server.log; cp input $1; mkdir -p $GOCACHE; cp input $GOCACHE");
     assert!(output.starts_with("exit code: 0") && output.contains("1 of 1 run passed"), "{output}");
 }
@@ -573,7 +610,7 @@ fn a_wiped_copy_of_the_submission_is_replaced() {
 
 #[needs(python3, namespaces)]
 #[test]
-fn without_a_sandbox_a_store_on_the_host_causes_a_warning() {
+fn without_a_sandbox_a_store_on_the_host_is_reported() {
     let output_of = |commands: &str| {
         let project = Project::new();
         let script = "run \"sh server.sh\"\ncluster servers=1\nkill s1\ndisk s1 wipe\nrestart s1\nexpect alive s1\n";
@@ -583,7 +620,7 @@ fn without_a_sandbox_a_store_on_the_host_causes_a_warning() {
         golden(&grade(&project, &["--box", "off", "--deny-warnings", "store"]))
     };
     let output = output_of("cat rows >&2; echo row >> rows");
-    assert!(output.starts_with("exit code: 1") && output.contains("rows, which was written"), "{output}");
+    assert!(!output.starts_with("exit code: 0") && output.contains("rows, which was written"), "{output}");
     let output = output_of("true");
     assert!(output.starts_with("exit code: 0"), "{output}");
 }

@@ -70,7 +70,7 @@ fn whole_suite() -> Suite {
         fails_fast: false,
         mode: Mode::Compare,
         is_reviewed: false,
-        warnings: VerdictPolicy::default(),
+        policy: VerdictPolicy::default(),
         new_goldens: None,
         run_options: Vec::new(),
         step_limit_seconds: limits::STEP_WALL_SECONDS,

@@ -49,7 +49,7 @@ fn released_golden_files_give_a_diff_until_they_are_accepted() {
 fn the_snapshots_option_fails_on_a_released_snapshot_that_differs() {
     let folder = released();
     let (code, error) = master(&folder, &["--snapshots", DIRECTORY, SCRIPT], "");
-    assert!(code == 1 && error.contains("the snapshot `end` differs"), "{error}");
+    assert!(code == 1 && error.contains("end.txt: golden file (-) and actual output (+) differ"), "{error}");
     assert_eq!(master(&folder, &["--snapshots", DIRECTORY, "--accept", SCRIPT], "").0, 0);
     assert_eq!(master(&folder, &["--snapshots", DIRECTORY, SCRIPT], "").0, 0);
 }

@@ -41,16 +41,18 @@ pub use test::{Format, TestArguments};
 `master help manual` lists the pages of the manual.
 
 Exit codes:
-  0    passed
-  1    an `expect` command or a check failed, a golden file did not match, a
-       socket program exited unexpectedly, or --deny-warnings found a warning
+  0    passed: nothing wrong was seen, and the test took place
+  1    failed: a check or an `expect` did not hold, a response broke the
+       servers' promise, a golden file did not match, a socket program crashed
+       or exited unexpectedly, a sanitizer reported a bug, or --deny-warnings
+       found a warning
   2    invalid script or command line; nothing was started
   3    a node could not start, or one that uses the node protocol violated it or
        exited unexpectedly (see `master help manual node-protocol`)
   4    system error: a file or process operation failed, or stdout was closed
-  5    undecided: a check lacked evidence (see `master help manual verdicts`),
-       the run reached a limit such as --wall-limit, or --strict found an
-       operation that got no response
+  5    undecided: a check or a golden file depends on something that did not
+       happen (see `master help manual verdicts`), the run reached a limit such
+       as --wall-limit, or --strict found an operation that got no response
   130  interrupted
 A failed run is saved in a temporary directory, and the last line of output says
 how to view that run. Use --out to save any run permanently

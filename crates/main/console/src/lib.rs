@@ -13,7 +13,7 @@ mod width;
 pub use editor::{ConsoleInput, Typing, UnreadableLine};
 pub use input::{InputLines, OpenedInput};
 pub use progress::{enable_run_progress, show_progress, show_progress_bar};
-pub use prompt::{complete_with, help_topic, prompt};
+pub use prompt::{PromptOutcome, complete_with, help_topic, prompt};
 pub use prose::fitted;
 pub use splitbrain_os::progress_line::erase_progress;
 pub use terminal::{Printer, Terminal, redirect_output_to_terminal};

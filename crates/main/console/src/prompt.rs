@@ -58,7 +58,7 @@ pub fn prompt(
     options: RunOptions,
     observers: Vec<Box<dyn Observer>>,
     script: Sink,
-) -> Result<(Verdict, Vec<Finding>), SystemError> {
+) -> Result<PromptOutcome, SystemError> {
     let typing = Typing::new(PROMPT);
     let OpenedInput { lines, printer: _, terminal } = InputLines::open(&typing, "master")?;
     let interruption = options.interruption.clone();
@@ -69,11 +69,29 @@ pub fn prompt(
     session.print(GREETING)?;
     let end = session.read_eval_loop(&TypedLines::begin(lines, &interruption)?);
     terminal.restore();
-    let verdict = match end {
-        Ok(verdict) => session.leave(verdict)?,
-        Err(stop) => session.stop(&stop)?,
-    };
-    Ok((verdict, session.runner.gaps().to_vec()))
+    let interrupted = matches!(end, Ok(Departure::Interrupted)).then_some(Verdict::Interrupted);
+    let result = end.and_then(|departure| session.leave(departure));
+    let outcome = session.runner.outcome(&result);
+    if let (Err(error), Some(reason)) = (&result, &outcome.stopped) {
+        session.err.line(format_args!("error: {reason}"))?;
+        session.runner.print_stacks(error);
+    }
+    Ok(PromptOutcome { findings: outcome.findings().cloned().collect(), stop: outcome.stop.max(interrupted) })
+}
+
+/// What the verdict of a run at the prompt follows from.
+pub struct PromptOutcome {
+    /// The failures, gaps and notes.
+    pub findings: Vec<Finding>,
+    /// The verdict of the error or the interruption that has ended the run.
+    pub stop: Option<Verdict>,
+}
+
+/// How the user has left the prompt.
+#[derive(Clone, Copy)]
+enum Departure {
+    Exited,
+    Interrupted,
 }
 
 /// An event for which the prompt waits.
@@ -230,7 +248,7 @@ impl Session {
     }
 
     /// Runs lines until the user leaves. Returns how the user left, or the error that ended the run.
-    fn read_eval_loop(&mut self, lines: &TypedLines) -> Result<Verdict, RunError> {
+    fn read_eval_loop(&mut self, lines: &TypedLines) -> Result<Departure, RunError> {
         let mut was_interrupted = false;
         while let Ok(event) = lines.typed.recv() {
             let PromptEvent::Input(input) = event else {
@@ -244,7 +262,7 @@ impl Session {
                 ConsoleInput::Line { text: Err(error), .. } => self.reject_unreadable(&error.to_string())?,
                 ConsoleInput::BlockDropped => self.drop_block()?,
                 ConsoleInput::End => break,
-                ConsoleInput::Interrupted if follows_interrupt => return Ok(Verdict::Interrupted),
+                ConsoleInput::Interrupted if follows_interrupt => return Ok(Departure::Interrupted),
                 // The Ctrl-C may be meant for a command that has just ended.
                 ConsoleInput::Interrupted => {
                     self.err.line("note: the cluster is still running; Ctrl-C again, Ctrl-D or `exit` quits")?;
@@ -258,7 +276,7 @@ impl Session {
             // The thread that reads lines may have ended. Then `recv` returns an error, which ends this loop.
             let _ = lines.next.send(());
         }
-        Ok(Verdict::Passed)
+        Ok(Departure::Exited)
     }
 
     /// Sets the prompt and the completion for the next line.
@@ -487,16 +505,12 @@ impl Session {
 
     /// Ends the run. `verdict` says how the user left. An open block and deferred joins still run, unless the user has
     /// interrupted the prompt.
-    fn leave(&mut self, verdict: Verdict) -> Result<Verdict, SystemError> {
-        if verdict == Verdict::Interrupted {
-            self.drop_block()?;
-        } else if let Err(stop) = self.run_pending() {
-            return self.stop(&stop);
+    fn leave(&mut self, departure: Departure) -> Result<(), RunError> {
+        match departure {
+            Departure::Exited => self.run_pending()?,
+            Departure::Interrupted => self.drop_block()?,
         }
-        match self.runner.end() {
-            Ok(()) => Ok(self.runner.verdict().max(verdict)),
-            Err(stop) => Ok(self.stop(&stop)?.max(verdict)),
-        }
+        self.runner.end()
     }
 
     /// Runs an open block and deferred joins, as if the user had typed the missing lines.
@@ -508,15 +522,6 @@ impl Session {
             self.handle_line("exit")?;
         }
         Ok(())
-    }
-
-    /// Ends a run that cannot continue, and prints the reason.
-    fn stop(&mut self, stop: &RunError) -> Result<Verdict, SystemError> {
-        // An error here must not hide the reason, which is printed next.
-        let _ = self.runner.record_stop(stop);
-        self.err.line(format_args!("error: {}", self.runner.explain(stop)))?;
-        self.runner.print_stacks(stop);
-        Ok(self.runner.verdict().max(stop.verdict()))
     }
 }
 

@@ -1,12 +1,14 @@
 //! Makes the golden files of a case match a run. `--accept` and `--review` differ only in whether they ask first.
 
-use std::path::Path;
+use std::io;
+use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::SystemError;
 use splitbrain_os::children::ChildProcesses;
 
 use crate::comparison::{accepted, check_is_golden};
 use crate::directory::{LockedDirectory, read, remove};
+use crate::golden_output::GoldenOutput;
 use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, Proposal, text};
 use crate::system_owner::claim_directory;
 
@@ -25,7 +27,7 @@ pub(super) fn accept(
     }
     for difference in differences {
         let path = difference.path.clone();
-        let name = path.file_name().and_then(|name| name.to_str()).expect("a golden has a name");
+        let name = name_of_golden(&path);
         let what = match proposal.files.get(name) {
             Some(content) => write_file(&directory, &path, name, text(content).expect("it was compared"))?,
             None => remove_stale_snapshot(&path, name)?,
@@ -40,6 +42,38 @@ pub(super) fn accept(
     let is_complete = outcome.differences.iter().all(|difference| difference.what.is_change());
     outcome.status = if is_complete { CaseStatus::Accepted(proposal.pass) } else { CaseStatus::Differs };
     Ok(())
+}
+
+impl GoldenOutput {
+    /// Writes the files that differ to `directory`, which is created if it is absent, and returns their paths. Lines
+    /// with wildcards stay if they match. No file is removed, because other scripts may share the directory.
+    ///
+    /// # Errors
+    /// If a golden file cannot be read or written, or only the user can correct it.
+    pub fn accept(&self, directory: &Path) -> Result<Vec<PathBuf>, SystemError> {
+        let paths: Vec<_> = self.mismatches(directory)?.into_iter().map(|mismatch| mismatch.path).collect();
+        if paths.is_empty() {
+            return Ok(paths);
+        }
+        // No runs are in progress, so there are no processes whose shutdown must be observed.
+        let locked = LockedDirectory::acquire(directory, &ChildProcesses::default())?;
+        for path in &paths {
+            let refusal = |reason: String| SystemError {
+                attempt: format!("accept {}", path.display()),
+                source: io::Error::other(reason),
+            };
+            let name = name_of_golden(path);
+            let output = text(&self.files[name]).map_err(|reason| refusal(reason.to_owned()))?;
+            if let DifferenceKind::Fault(fault) = write_file(&locked, path, name, output)? {
+                return Err(refusal(fault.to_string()));
+            }
+        }
+        Ok(paths)
+    }
+}
+
+fn name_of_golden(path: &Path) -> &str {
+    path.file_name().and_then(|name| name.to_str()).expect("a golden has a name")
 }
 
 /// Makes a golden file match `output`, unless only the user can correct it.

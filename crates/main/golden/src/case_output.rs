@@ -1,100 +1,30 @@
-//! Puts the output of a run into the form of its golden files, and compares it with them.
+//! Chooses what the golden files of a case hold.
 
+use splitbrain_commands::snapshot_names;
 use splitbrain_core::base::SystemError;
 
-use crate::case::{Case, TRANSCRIPT, can_fail, has_checks, has_drive, has_network, has_system, runs_program};
-use crate::comparison::{compare, compare_transcript, kind_of};
-use crate::directory::{golden_files, read};
+use crate::case::{
+    Case, TRANSCRIPT, can_fail, has_checks, has_drive, has_network, has_system, runs_program, statements,
+};
+use crate::comparison::kind_of;
+use crate::directory::read;
 use crate::exchange::ExecutedRun;
+use crate::golden_output::GoldenOutput;
 use crate::header::GoldenKind;
-use crate::outcome::{DifferenceKind, GoldenDifference, GoldenFault, GoldenFiles, text};
+use crate::outcome::{GoldenDifference, GoldenFault, GoldenFiles};
 use crate::outside::is_outside;
-use crate::packet_counts::with_golden_counts;
 use crate::run::Suite;
 
-use crate::snapshots::file_name;
-
-/// The output of a run, as the golden files of its case should contain it.
-pub(super) struct CaseOutput {
-    /// What part of the run belongs in `transcript.txt`.
-    pub(super) kind: GoldenKind,
-    /// The snapshots, and `transcript.txt` unless the case may do without it.
-    pub(super) files: GoldenFiles,
-}
-
-impl CaseOutput {
-    /// Returns the output of a run. `run` is `None` if the script was not executed, and so has no output.
-    pub(super) fn of(suite: &Suite, case: &Case, run: Option<&ExecutedRun>) -> Result<Self, SystemError> {
-        let golden = read(&case.golden.join(TRANSCRIPT))?;
-        let kind = match (&golden, suite.new_goldens) {
-            (Some(golden), _) => kind_of(golden),
-            (None, Some(kind)) => kind,
-            (None, None) if has_system(case) => GoldenKind::Results,
-            // On a machine without a supervisor, the times in a transcript are those of the wall clock. But `drive`
-            // always has a supervisor, and only a transcript shows its orders.
-            (None, None) if has_network(case) && !has_drive(case) => GoldenKind::Printed,
-            (None, None) => GoldenKind::Transcript,
+impl GoldenOutput {
+    /// Returns the output of a case's run. `run` is `None` if the script was not executed, and so has no output.
+    pub(super) fn of_case(suite: &Suite, case: &Case, run: Option<&ExecutedRun>) -> Result<Self, SystemError> {
+        let Some(run) = run else {
+            let kind = existing_kind(case)?.unwrap_or_else(|| new_kind(suite, case));
+            return Ok(Self { kind, files: GoldenFiles::new() });
         };
-        let Some(run) = run else { return Ok(Self { kind, files: GoldenFiles::new() }) };
-        let mut files: GoldenFiles =
-            run.snapshots.iter().map(|(name, text)| (file_name(name), Some(text.clone()))).collect();
-        let needs_no_file = case.scenario.is_some() && suite.new_goldens.is_none();
-        if golden.is_none() && (needs_no_file || may_lack_transcript(suite, case, run)) {
-            return Ok(Self { kind: GoldenKind::Expectations, files });
-        }
-        let content = match kind {
-            GoldenKind::Transcript => run.transcript.clone(),
-            GoldenKind::Printed => run.printed.clone(),
-            GoldenKind::Results => run.results.clone(),
-            GoldenKind::Expectations => Some(String::new()),
-        };
-        let content = match (golden, kind) {
-            (None, _) => content.map(|content| kind.golden(&content)),
-            // Such a golden file contains nothing of the run, so it is compared with itself.
-            (Some(golden), GoldenKind::Expectations) => Some(String::from_utf8_lossy(&golden).into_owned()),
-            (Some(golden), _) if has_network(case) => {
-                content.map(|content| with_golden_counts(&content, &golden).into_owned())
-            }
-            (Some(_), GoldenKind::Transcript | GoldenKind::Printed | GoldenKind::Results) => content,
-        };
-        files.insert(TRANSCRIPT.to_owned(), content);
-        Ok(Self { kind, files })
-    }
-
-    /// Compares the output with all golden files of the case. The difference about the transcript comes first.
-    pub(super) fn differences(&self, case: &Case) -> Result<Vec<GoldenDifference>, SystemError> {
-        let mut differences = Vec::new();
-        let (transcript, snapshots): (Vec<_>, Vec<_>) = self.files.iter().partition(|(name, _)| *name == TRANSCRIPT);
-        for (name, content) in transcript.into_iter().chain(snapshots) {
-            let path = case.golden.join(name);
-            let compare = if name == TRANSCRIPT { compare_transcript } else { compare };
-            let what = match text(content) {
-                Ok(found) => compare(read(&path)?.as_deref(), found),
-                Err(reason) => Some(DifferenceKind::Problem(reason.to_owned())),
-            };
-            if let Some(what) = what {
-                differences.push(GoldenDifference { path, what });
-            }
-        }
-        for name in golden_files(&case.golden)? {
-            if !self.files.contains_key(&name) {
-                differences
-                    .push(GoldenDifference { path: case.golden.join(name), what: DifferenceKind::StaleSnapshot });
-            }
-        }
-        Ok(differences)
-    }
-
-    /// Returns the names of the files that contain something of the run.
-    pub(super) fn compared_names(&self) -> impl Iterator<Item = &String> {
-        let has_only_header = self.kind == GoldenKind::Expectations || self.prints_nothing();
-        self.files.keys().filter(move |name| *name != TRANSCRIPT || !has_only_header)
-    }
-
-    fn prints_nothing(&self) -> bool {
-        // A new golden file already has its header.
-        let is_empty = |printed: &str| printed.is_empty() || printed == self.kind.golden("");
-        self.files.get(TRANSCRIPT).is_some_and(|printed| text(printed).is_ok_and(is_empty))
+        let has_printed = run.texts.printed.as_ref().is_none_or(|printed| !printed.is_empty());
+        let new = needs_transcript(suite, case, has_printed).then(|| new_kind(suite, case));
+        Self::of_snapshots(&run.snapshots).with_transcript(&case.golden, &run.texts, has_network(case), new)
     }
 
     /// Returns a fault if `transcript.txt` holds nothing of the run, and the script checks nothing itself.
@@ -111,12 +41,35 @@ impl CaseOutput {
     }
 }
 
-/// Returns whether the checks of a script may decide without a transcript, because it prints nothing.
-fn may_lack_transcript(suite: &Suite, case: &Case, run: &ExecutedRun) -> bool {
-    // Forgetting --scripts, or misspelling --snapshots, must not let a script pass without its golden files.
-    let may_be_misplaced = is_outside(case) || suite.selection.lacks_named_snapshots();
-    if suite.may_write() || may_be_misplaced {
+/// Returns whether the output of a case is compared with golden files, or is certain to need them.
+pub(super) fn has_golden_files(suite: &Suite, case: &Case) -> Result<bool, SystemError> {
+    // Only the run shows whether the script prints. If it does and has no transcript, the case cannot pass anyway.
+    let kind = existing_kind(case)?.or_else(|| needs_transcript(suite, case, false).then(|| new_kind(suite, case)));
+    let takes_snapshots = || statements(case).is_some_and(|statements| !snapshot_names(&statements).is_empty());
+    Ok(kind.is_some_and(|kind| kind != GoldenKind::Expectations) || takes_snapshots())
+}
+
+fn existing_kind(case: &Case) -> Result<Option<GoldenKind>, SystemError> {
+    Ok(read(&case.golden.join(TRANSCRIPT))?.as_deref().map(kind_of))
+}
+
+fn new_kind(suite: &Suite, case: &Case) -> GoldenKind {
+    match suite.new_goldens {
+        Some(kind) => kind,
+        None if has_system(case) => GoldenKind::Results,
+        // On a machine without a supervisor, the times in a transcript are those of the wall clock. But `drive` always
+        // has a supervisor, and only a transcript shows its orders.
+        None if has_network(case) && !has_drive(case) => GoldenKind::Printed,
+        None => GoldenKind::Transcript,
+    }
+}
+
+/// Returns whether a case without `transcript.txt` must get one. Otherwise its checks and snapshots decide.
+fn needs_transcript(suite: &Suite, case: &Case, has_printed: bool) -> bool {
+    if case.scenario.is_some() && suite.new_goldens.is_none() {
         return false;
     }
-    run.printed.as_ref().is_some_and(String::is_empty) && has_checks(case)
+    // Forgetting --scripts, or misspelling --snapshots, must not let a script pass without its golden files.
+    let may_be_misplaced = is_outside(case) || suite.selection.lacks_named_snapshots();
+    suite.may_write() || may_be_misplaced || has_printed || !has_checks(case)
 }

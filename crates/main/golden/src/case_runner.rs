@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Sender, channel};
 
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::finding::{Finding, GapKind, decide};
+use splitbrain_core::finding::{Finding, FindingClass};
 use splitbrain_orchestrator::Interruption;
 use splitbrain_os::children::ResidentChild;
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -18,11 +18,12 @@ use splitbrain_record::{KeptRecords, saved_files};
 
 use crate::accepting::accept;
 use crate::case::{Case, TRANSCRIPT};
-use crate::case_output::CaseOutput;
+use crate::case_output::has_golden_files;
 use crate::command_lines::{accept_command, repeating_command, run_command, test_command};
 use crate::directory::interrupted;
 use crate::divergence::{Divergence, RunPair};
 use crate::evidence::ends_of_logs;
+use crate::golden_output::GoldenOutput;
 use crate::header::GoldenKind;
 use crate::judge::CaseJudge;
 use crate::message_count::explain_count;
@@ -191,8 +192,7 @@ struct DifferingRun {
 impl CaseRuns<'_> {
     /// Makes all runs of the case. Returns its outcome, and the records that may explain it.
     fn run_all(&mut self) -> Result<(CaseOutcome, CaseRecords), SystemError> {
-        let (mut first, output) = self.run_with_own_seed()?;
-        self.drop_misses_by_chance(&mut first)?;
+        let (first, output) = self.run_with_own_seed()?;
         let differing = match self.repeat(&first, &output)? {
             Some(differing) if !differing.differences.is_empty() => {
                 return Ok(self.not_deterministic(first, output.kind, differing));
@@ -219,10 +219,10 @@ impl CaseRuns<'_> {
     }
 
     /// Judges the first run, and accepts its output if the user has asked for that.
-    fn conclude(&mut self, first: &RunResult, output: &CaseOutput) -> Result<CaseOutcome, SystemError> {
+    fn conclude(&mut self, first: &RunResult, output: &GoldenOutput) -> Result<CaseOutcome, SystemError> {
         let suite = self.runner.suite;
         let mut outcome = self.judge.judge(first, output)?;
-        if first.passed().is_ok() && suite.new_goldens.is_some_and(|kind| kind != output.kind) {
+        if first.verdict() == Verdict::Passed && suite.new_goldens.is_some_and(|kind| kind != output.kind) {
             let path = self.case.golden.join(TRANSCRIPT);
             self.notices.push(format!("--golden applies only to new files; delete {} first", path.display()));
         }
@@ -247,7 +247,7 @@ impl CaseRuns<'_> {
 
     /// Repeats the run for `--repeat`. Returns the first run with other compared output, or else the first with other
     /// events, or else the first with other logs.
-    fn repeat(&mut self, first: &RunResult, output: &CaseOutput) -> Result<Option<DifferingRun>, SystemError> {
+    fn repeat(&mut self, first: &RunResult, output: &GoldenOutput) -> Result<Option<DifferingRun>, SystemError> {
         let mut differing: Option<DifferingRun> = None;
         for number in 2..=self.runner.suite.repeat.get() {
             let (run, again) = self.run_with_own_seed()?;
@@ -285,31 +285,15 @@ impl CaseRuns<'_> {
         outcome.evidence.divergence = Some(divergence);
         outcome.repeat = repeating_command(self.runner.suite, self.case);
         // A failed run explains more than one that passed.
-        let is_about_repeated = first.passed().is_ok();
+        let is_about_repeated = first.verdict() == Verdict::Passed;
         let explaining = if is_about_repeated { &run } else { &first };
         explaining.explain(&mut outcome);
         (outcome, CaseRecords { first: first.record, differing: Some(run.record), is_about_repeated })
     }
 
-    /// Drops the warnings of the first run about faults that have an effect under one of the further seeds.
-    fn drop_misses_by_chance(&mut self, first: &mut RunResult) -> Result<(), SystemError> {
-        let runner = self.runner;
-        for seed in runner.suite.seeds.clone().into_iter().flatten() {
-            let has_miss = first.passed().is_ok_and(|run| run.outcome.gaps.iter().any(is_miss));
-            if !has_miss || runner.is_shutting_down() {
-                break;
-            }
-            let run = self.run(Some(seed))?;
-            let Ok(other) = run.passed() else { break };
-            let missed_lines: Vec<_> =
-                other.outcome.gaps.iter().filter(|gap| is_miss(gap)).map(|gap| gap.line).collect();
-            first.retain_gaps(|gap| !is_miss(gap) || missed_lines.contains(&gap.line));
-        }
-        Ok(())
-    }
-
     /// Runs a case that has passed with each further seed, and returns the record of the first run that does not pass.
-    /// Golden files are not compared, because they show the script's own seed.
+    /// Golden files are not compared, because they show the script's own seed. Misses do not count, because the test
+    /// has taken place under that seed.
     fn try_seeds(&mut self, outcome: &mut CaseOutcome) -> Result<Option<TemporaryDirectory>, SystemError> {
         let runner = self.runner;
         let (Some(seeds), CaseStatus::Passed(_)) = (runner.suite.seeds.clone(), outcome.status) else {
@@ -317,32 +301,26 @@ impl CaseRuns<'_> {
         };
         let held_with_own_seed = outcome.basis.checks.held;
         for seed in seeds.take_while(|_| !runner.is_shutting_down()) {
-            let mut run = self.run(Some(seed))?;
-            // The first run has these warnings if the fault missed under every seed.
-            run.retain_gaps(|gap| !is_miss(gap));
+            let run = self.run(Some(seed), false)?;
             outcome.extra_seeds += 1;
             if let Some(executed) = run.executed() {
                 outcome.basis.checks.add(&executed.outcome.checks);
             }
-            let passed = run.passed().and_then(|other| {
-                let verdict = decide(&other.outcome.gaps, None, runner.suite.warnings);
-                if verdict == Verdict::Passed { Ok(other) } else { Err(CaseStatus::Failed) }
-            });
-            match (passed, &mut outcome.run) {
-                (Ok(other), Some(first)) => add_gaps_of_seed(&mut first.gaps, &other.outcome.gaps, seed),
-                (Ok(_), None) => unreachable!("a case that passed was executed"),
-                (Err(status), _) => {
-                    self.notices.push(format!("passes with its own seed, but not with seed {seed}"));
-                    *outcome = CaseOutcome {
-                        basis: outcome.basis.clone(),
-                        extra_seeds: outcome.extra_seeds,
-                        repeat: run_command(runner.suite, self.case, Some(seed)),
-                        ..self.judge.outcome(status, &run, outcome.golden)
-                    };
-                    run.explain(outcome);
-                    return Ok(Some(run.record));
-                }
+            let counts = |finding: &&Finding| finding.code.info().class != FindingClass::Miss;
+            let status = CaseStatus::decided(run.findings().filter(counts), run.stop(), runner.suite.policy);
+            if status.is_failure() {
+                self.notices.push(format!("passes with its own seed, but not with seed {seed}"));
+                *outcome = CaseOutcome {
+                    basis: outcome.basis.clone(),
+                    extra_seeds: outcome.extra_seeds,
+                    repeat: run_command(runner.suite, self.case, Some(seed)),
+                    ..self.judge.outcome(status, &run, outcome.golden)
+                };
+                run.explain(outcome);
+                return Ok(Some(run.record));
             }
+            let gaps = run.executed().into_iter().flat_map(|executed| &executed.outcome.gaps);
+            add_gaps_of_seed(&mut outcome.gaps, gaps.filter(counts), seed);
         }
         if outcome.basis.checks.held == held_with_own_seed {
             let notice = "--seeds compares no golden files, and this script has no other check; add an `expect`";
@@ -351,30 +329,25 @@ impl CaseRuns<'_> {
         Ok(None)
     }
 
-    fn run_with_own_seed(&mut self) -> Result<(RunResult, CaseOutput), SystemError> {
-        let run = self.run(None)?;
-        let output = CaseOutput::of(self.runner.suite, self.case, run.executed())?;
+    fn run_with_own_seed(&mut self) -> Result<(RunResult, GoldenOutput), SystemError> {
+        let run = self.run(None, has_golden_files(self.runner.suite, self.case)?)?;
+        let output = GoldenOutput::of_case(self.runner.suite, self.case, run.executed())?;
         Ok((run, output))
     }
 
-    fn run(&mut self, seed: Option<u64>) -> Result<RunResult, SystemError> {
+    fn run(&mut self, seed: Option<u64>, has_golden_files: bool) -> Result<RunResult, SystemError> {
         let CaseRunner { starter, temporary, resident, .. } = self.runner;
-        let run = starter.run(self.case, seed, temporary, &mut resident.borrow_mut())?;
+        let run = starter.run(self.case, seed, has_golden_files, temporary, &mut resident.borrow_mut())?;
         self.wall += run.wall_time;
         self.notices.extend(saved_files(run.record.path()).lines().map(str::to_owned));
         Ok(run)
     }
 }
 
-/// Returns whether a gap is the warning that a fault had no effect.
-fn is_miss(gap: &Finding) -> bool {
-    gap.kind == GapKind::NoEffect && !gap.is_undecided()
-}
-
 /// Adds the warnings of a run with another seed, unless their lines have such a warning already.
-fn add_gaps_of_seed(known: &mut Vec<Finding>, gaps: &[Finding], seed: u64) {
+fn add_gaps_of_seed<'g>(known: &mut Vec<Finding>, gaps: impl Iterator<Item = &'g Finding>, seed: u64) {
     for gap in gaps {
-        if !known.iter().any(|other| (other.kind, other.line) == (gap.kind, gap.line)) {
+        if !known.iter().any(|other| (other.code, other.line) == (gap.code, gap.line)) {
             let mut gap = gap.clone();
             gap.message = format!("with seed {seed}, {}", gap.message);
             known.push(gap);
@@ -383,7 +356,7 @@ fn add_gaps_of_seed(known: &mut Vec<Finding>, gaps: &[Finding], seed: u64) {
 }
 
 /// Returns the virtual time at which the transcript of a run first differs from its golden file, in seconds.
-fn moment_of_difference(outcome: &CaseOutcome, output: &CaseOutput) -> Option<String> {
+fn moment_of_difference(outcome: &CaseOutcome, output: &GoldenOutput) -> Option<String> {
     // Printed lines have no times, and a run that failed has a moment that explains more.
     if output.kind != GoldenKind::Transcript || outcome.status != CaseStatus::Differs {
         return None;

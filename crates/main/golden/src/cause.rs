@@ -6,11 +6,12 @@
 use std::path::Path;
 
 use splitbrain_commands::{ScriptFailure, ScriptOutcome};
+use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{FailureKind, StopReason};
 use splitbrain_logs::last_error;
 
-use crate::difference::{DiffSide, TextDiff};
+use crate::difference::TextDiff;
 use crate::outcome::{CaseOutcome, CaseStatus, GoldenDifference, UNANSWERED};
 
 /// The prefix of the lines of a node's log in a finding, and in the reason why a run stopped.
@@ -66,9 +67,13 @@ fn cause_from_run(outcome: &CaseOutcome) -> Option<RunCause> {
     if outcome.status.is_passed() || is_of_comparison {
         return None;
     }
-    match &outcome.run {
-        Some(run) => cause_of_run(run, &outcome.case.script),
-        None => outcome.error.clone().map(RunCause::line),
+    let Some(run) = &outcome.run else { return outcome.error.clone().map(RunCause::line) };
+    let script = &outcome.case.script;
+    // The comparison may have gaps that the run lacks.
+    let of_case = outcome.gaps.iter().max_by_key(|gap| gap.severity).filter(|_| run.verdict == Verdict::Passed);
+    match of_case {
+        Some(gap) if gap.is_undecided() => Some(cause_of_gap(gap, script)),
+        Some(_) | None => cause_of_run(run, script).or_else(|| Some(cause_of_gap(of_case?, script))),
     }
 }
 
@@ -78,21 +83,8 @@ fn with_cause_first(stderr: &str, RunCause { text, lines }: &RunCause) -> String
     std::iter::once(text.as_str()).chain(rest).map(|line| format!("{line}\n")).collect()
 }
 
-fn cause_of_difference(GoldenDifference { path, what }: &GoldenDifference) -> String {
-    let difference = what.diff().and_then(first_difference);
-    format!("{}: {}", path.display(), difference.unwrap_or_else(|| what.sentence()))
-}
-
-/// Describes the first line of each side that differs.
-pub(super) fn first_difference(difference: &TextDiff) -> Option<String> {
-    let lines = &difference.hunks.first()?.lines;
-    let first_line_of = |side| match lines.iter().find(|line| line.side == side) {
-        Some(line) => format!("`{}`", line.text.trim()),
-        None => "nothing".to_owned(),
-    };
-    let expected = first_line_of(DiffSide::Golden);
-    let found = first_line_of(DiffSide::Found);
-    Some(format!("line {}: expected {expected}, found {found}", difference.first_line()))
+fn cause_of_difference(difference: &GoldenDifference) -> String {
+    format!("{}: {}", difference.path.display(), difference.in_one_line())
 }
 
 /// The reason why a run did not pass.
@@ -113,10 +105,7 @@ impl RunCause {
 /// Returns what stopped the run, or else its first finding, or else its worst gap or its unanswered operations.
 fn cause_of_run(run: &ScriptOutcome, script: &Path) -> Option<RunCause> {
     let ScriptOutcome { failures, stopped, stop_reason, stop_log, unanswered, gaps, .. } = run;
-    let of_gap = |gap: &Finding| RunCause {
-        lines: vec![gap.in_script(script.display())],
-        ..cause_in_evidence(&gap.located(script.display()))
-    };
+    let of_gap = |gap| cause_of_gap(gap, script);
     if let Some(reason) = stopped {
         return Some(cause_in_words("error: ", reason, stop_log, *stop_reason));
     }
@@ -131,6 +120,10 @@ fn cause_of_run(run: &ScriptOutcome, script: &Path) -> Option<RunCause> {
     }
     // Under `--deny-warnings`, a warning alone fails the run.
     gaps.first().map(of_gap)
+}
+
+fn cause_of_gap(gap: &Finding, script: &Path) -> RunCause {
+    RunCause { lines: vec![gap.in_script(script.display())], ..cause_in_evidence(&gap.located(script.display())) }
 }
 
 /// Makes a cause from a finding. If its first line only says which check failed, the first problem follows.

@@ -6,6 +6,8 @@ use splitbrain_core::base::ShellCommand;
 
 use crate::case::{Case, SCRIPTS, SNAPSHOTS};
 use crate::discovery::ScriptSelection;
+use crate::header::GoldenKind;
+use crate::mode::Mode;
 use crate::run::Suite;
 
 /// Returns the command that runs the script without its golden files, with its own seed or with another.
@@ -23,6 +25,16 @@ pub(super) fn test_command(suite: &Suite, case: &Case) -> ShellCommand {
         }
     }
     with_case(command, suite, case)
+}
+
+/// Returns the command that tests the case again in the same mode. Golden files that are about to be written count for
+/// its verdict.
+pub(super) fn same_test_command(suite: &Suite, case: &Case) -> String {
+    test_command(suite, case)
+        .flag("--accept", suite.mode != Mode::Compare)
+        .flag("--review", suite.is_reviewed)
+        .optional("--golden", suite.new_goldens.map(GoldenKind::name))
+        .to_string()
 }
 
 /// Returns the command that writes the golden files of the case.

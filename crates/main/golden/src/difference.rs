@@ -98,6 +98,18 @@ pub struct TextDiff {
 }
 
 impl TextDiff {
+    /// Describes the first line of each side that differs.
+    pub(super) fn first_difference(&self) -> Option<String> {
+        let lines = &self.hunks.first()?.lines;
+        let first_line_of = |side| match lines.iter().find(|line| line.side == side) {
+            Some(line) => format!("`{}`", line.text.trim()),
+            None => "nothing".to_owned(),
+        };
+        let expected = first_line_of(DiffSide::Golden);
+        let found = first_line_of(DiffSide::Found);
+        Some(format!("line {}: expected {expected}, found {found}", self.first_line()))
+    }
+
     /// Compares a golden file without wildcards with the output of a run. Returns `None` if they are equal.
     pub(super) fn between(golden: &str, found: &str) -> Option<Self> {
         let golden = lines(golden);

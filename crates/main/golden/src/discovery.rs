@@ -201,7 +201,7 @@ fn ignored_test_warning(case: &Case, entry: &IgnoredEntry) -> Option<Finding> {
         case.script.display(),
         entry.shown_ignore_file()
     );
-    Some(Finding::new(Code::GoldenFileUnused, visible(&message)))
+    Some(Finding::new(Code::IgnoredTest, visible(&message)))
 }
 
 /// Returns a warning for each filter that matches none of the selected scripts.

@@ -19,6 +19,7 @@ use splitbrain_commands::{PlainOutput, ResultsOutput, ScriptOutcome, SnapshotOut
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_core::trace::{Memory, Observer, Sink, TakenSnapshots};
 
+use crate::golden_output::RunTexts;
 use crate::message_count::{SentTypes, TypeCounts};
 
 const REQUEST: &str = "request.json";
@@ -33,6 +34,8 @@ pub struct RunRequest {
     pub parent: i32,
     /// When the first run began, since 1970. Newer files are the work of nodes, so no run saves them before a removal.
     pub backup_cutoff: Option<Duration>,
+    /// Whether the output is compared with golden files, or may become them.
+    pub has_golden_files: bool,
 }
 
 impl RunRequest {
@@ -58,12 +61,7 @@ pub(super) struct ExecutedRun {
     /// The verdict after `--strict`, which may be worse than that of `outcome`.
     pub(super) verdict: Verdict,
     pub(super) outcome: ScriptOutcome,
-    /// What `master -v` prints. `None` if that is too long for a golden file.
-    pub(super) transcript: Option<String>,
-    /// What `master` prints without `-v`. `None` if that is too long for a golden file.
-    pub(super) printed: Option<String>,
-    /// The results of its commands. `None` if they are too long for a golden file.
-    pub(super) results: Option<String>,
+    pub(super) texts: RunTexts,
     /// The text of each snapshot, by its name.
     pub(super) snapshots: BTreeMap<String, String>,
     pub(super) sent: TypeCounts,
@@ -146,9 +144,11 @@ impl RunReporter {
         self.write(&RunReport::Executed(Box::new(ExecutedRun {
             verdict,
             outcome,
-            transcript: self.transcript.text(),
-            printed: self.printed.text(),
-            results: self.results.text(),
+            texts: RunTexts {
+                transcript: self.transcript.text(),
+                printed: self.printed.text(),
+                results: self.results.text(),
+            },
             snapshots: self.snapshots.texts(),
             sent: self.sent.counts(),
             debug_command,

@@ -1,6 +1,7 @@
 //! Derives the outcome of a case from one run and its golden files.
 //!
-//! A run that passed only makes a pass possible: the golden files must match, and [`Basis::pass`] has the last word.
+//! The findings of the run and those of the comparison go to `decide` together. The golden files of a run that did not
+//! pass depend on what went wrong, so their differences only help to explain it.
 //!
 //! Deliberately missing: starting runs, and writing files.
 
@@ -9,17 +10,19 @@ use std::path::PathBuf;
 
 use splitbrain_commands::ScriptOutcome;
 use splitbrain_core::base::{SystemError, Verdict};
-use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::finding::{Code, Finding, FindingClass};
 
 use crate::basis::Basis;
 use crate::case::{Case, TRANSCRIPT};
-use crate::case_output::CaseOutput;
-use crate::command_lines::{run_command, test_command};
+use crate::case_output::has_golden_files;
+use crate::command_lines::{run_command, same_test_command};
 use crate::directory::{entries, golden_files, is_hidden};
+use crate::golden_output::{GoldenComparison, GoldenOutput, OwnFiles};
 use crate::header::GoldenKind;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
 use crate::run::{RunResult, Suite};
 use crate::scenario::ScenarioKind;
+use crate::skipping::unmet_need_of_run;
 
 /// Judges the runs of one case.
 pub(super) struct CaseJudge<'a> {
@@ -31,24 +34,19 @@ pub(super) struct CaseJudge<'a> {
 
 impl CaseJudge<'_> {
     /// Returns the outcome that follows from a run and its output.
-    pub(super) fn judge(&self, run: &RunResult, output: &CaseOutput) -> Result<CaseOutcome, SystemError> {
-        // Only a run shows whether a server of the node protocol reports its role.
-        let lacks_roles = run.executed().is_some_and(|executed| executed.outcome.lacks_roles);
-        if lacks_roles && self.case.scenario == Some(ScenarioKind::Ordinary) {
-            let reason = "no server has reported a role; add `role` to `done` (see `master help manual node-protocol`)";
+    pub(super) fn judge(&self, run: &RunResult, output: &GoldenOutput) -> Result<CaseOutcome, SystemError> {
+        let Some(executed) = run.executed() else { return self.judge_failed_run(run, output) };
+        if self.case.scenario == Some(ScenarioKind::Ordinary)
+            && let Some(reason) = unmet_need_of_run(&executed.outcome)
+        {
             let outcome = CaseOutcome::new(self.case, CaseStatus::Skipped, run_command(self.suite, self.case, None));
-            return Ok(CaseOutcome { skipped: Some(reason.to_owned()), ..outcome });
+            return Ok(CaseOutcome { skipped: Some(reason), ..outcome });
         }
-        let mut script = match run.passed() {
-            Ok(executed) => executed.outcome.clone(),
-            Err(status) => return self.judge_failed_run(status, run, output),
-        };
-        let outcome = if script.verdict == Verdict::Passed {
-            self.judge_passed_run(run, &mut script, output)?
+        if run.verdict() == Verdict::Passed {
+            self.judge_passed_run(run, &executed.outcome, output)
         } else {
-            self.judge_failed_run(CaseStatus::Undecided, run, output)?
-        };
-        Ok(CaseOutcome { run: Some(script), ..outcome })
+            self.judge_failed_run(run, output)
+        }
     }
 
     /// Returns an outcome with this status, and with what the run has reported.
@@ -59,79 +57,89 @@ impl CaseJudge<'_> {
             end: Some(run.end),
             golden,
             basis: Basis { checks, golden_files: 0 },
+            gaps: script.as_ref().map(|script| script.gaps.clone()).unwrap_or_default(),
             run: script,
             ..CaseOutcome::new(self.case, status, run_command(self.suite, self.case, None))
         }
     }
 
-    fn judge_failed_run(
-        &self,
-        status: CaseStatus,
-        run: &RunResult,
-        output: &CaseOutput,
-    ) -> Result<CaseOutcome, SystemError> {
+    fn judge_failed_run(&self, run: &RunResult, output: &GoldenOutput) -> Result<CaseOutcome, SystemError> {
+        let status = CaseStatus::decided(run.findings(), run.stop(), self.suite.policy);
         let mut outcome = self.outcome(status, run, output.kind);
         run.explain(&mut outcome);
+        // `master run` knows of no golden files, and might pass.
+        let is_conditional = |gap: &Finding| gap.is_undecided() && gap.code.info().class != FindingClass::Undecided;
+        if status == CaseStatus::Undecided
+            && outcome.gaps.iter().any(is_conditional)
+            && has_golden_files(self.suite, self.case)?
+        {
+            outcome.repeat = same_test_command(self.suite, self.case);
+        }
         // The difference in the transcript helps to explain a failure, unless the run has ended too early for that.
         if !matches!(status, CaseStatus::Mistake | CaseStatus::Environment) {
             let is_shown =
                 |difference: &GoldenDifference| difference.is_difference() && difference.path.ends_with(TRANSCRIPT);
-            outcome.differences.extend(output.differences(self.case)?.into_iter().filter(is_shown));
+            outcome.differences.extend(output.mismatches(&self.case.golden)?.into_iter().filter(is_shown));
         }
         Ok(outcome)
     }
 
-    /// Compares the golden files. Adds the gaps of that comparison to `script`.
+    /// Compares the golden files.
     fn judge_passed_run(
         &self,
         run: &RunResult,
-        script: &mut ScriptOutcome,
-        output: &CaseOutput,
+        script: &ScriptOutcome,
+        output: &GoldenOutput,
     ) -> Result<CaseOutcome, SystemError> {
-        let failed = |differences| CaseOutcome {
-            differences,
-            // `master test` and not `master run`, because the run itself would pass.
-            repeat: test_command(self.suite, self.case).to_string(),
-            ..self.outcome(CaseStatus::Failed, run, output.kind)
-        };
-        let differences = output.differences(self.case)?;
+        let GoldenComparison { mut differences, compared_files, .. } =
+            output.compare(&self.case.golden, OwnFiles::All)?;
+        let mut is_comparable = !differences.iter().any(|one| matches!(one.what, DifferenceKind::Problem(_)));
         if let Some(fault) = output.vacuous_golden(self.case, &differences) {
             let path = self.case.golden.join(TRANSCRIPT);
-            return Ok(failed(vec![GoldenDifference { path, what: DifferenceKind::Fault(fault) }]));
-        }
-        if differences.iter().any(|difference| matches!(difference.what, DifferenceKind::Problem(_))) {
-            return Ok(failed(differences));
+            differences = vec![GoldenDifference { path, what: DifferenceKind::Fault(fault) }];
+            is_comparable = false;
         }
         let existing = golden_files(&self.case.golden)?;
-        script.gaps.extend(self.missing_transcript(output, &existing));
         // Files that are about to be written count, because they will be the evidence of later runs.
         let basis = Basis { checks: script.checks.clone(), golden_files: output.compared_names().count() as u64 };
-        let pass = basis.pass(&mut script.gaps, self.suite.warnings);
-        let mut outcome = match pass {
-            Some(pass) if differences.is_empty() => self.outcome(CaseStatus::Passed(pass), run, output.kind),
-            None if differences.is_empty() || self.suite.may_write() => {
-                failed(vec![GoldenDifference::problem(&self.case.script, DENIED_WARNINGS)])
-            }
-            Some(_) | None => {
-                // A case that lacks only some of its golden files differs.
-                let status = if existing.is_empty() { CaseStatus::New } else { CaseStatus::Differs };
-                CaseOutcome { differences, ..self.outcome(status, run, output.kind) }
-            }
+        let mut gaps = Vec::from_iter(self.missing_transcript(output, &existing));
+        gaps.extend(basis.gap().filter(|_| is_comparable));
+        let mismatches: Vec<_> = differences.iter().filter_map(GoldenDifference::finding).collect();
+        let status_with = |mismatches: &[Finding]| {
+            CaseStatus::decided(script.findings().chain(&gaps).chain(mismatches), None, self.suite.policy)
         };
-        outcome.basis.golden_files = output.compared_names().filter(|name| existing.contains(*name)).count() as u64;
-        if let Some(pass) = pass
-            && self.suite.may_write()
-            && outcome.differences.iter().any(|difference| !difference.must_be_edited())
-        {
-            outcome.proposal = Some(Proposal { files: output.files.clone(), pass });
+
+        let mut outcome = self.outcome(status_with(&mismatches), run, output.kind);
+        if is_comparable && !differences.is_empty() {
+            // These say how the case has failed. One that lacks only some of its golden files differs.
+            outcome.status = if existing.is_empty() { CaseStatus::New } else { CaseStatus::Differs };
+            match status_with(&[]) {
+                _ if !self.suite.may_write() => {}
+                CaseStatus::Passed(_) if differences.iter().all(GoldenDifference::must_be_edited) => {}
+                CaseStatus::Passed(pass) => outcome.proposal = Some(Proposal { files: output.files.clone(), pass }),
+                // The user has asked for new golden files, and needs to know what prevents them.
+                status => {
+                    outcome.status = status;
+                    differences.clear();
+                }
+            }
         }
-        Ok(outcome)
+        if outcome.status == CaseStatus::Failed && differences.is_empty() {
+            differences.push(GoldenDifference::problem(&self.case.script, DENIED_WARNINGS));
+        }
+        if outcome.status.is_failure() {
+            // `master test` and not `master run`, because the run itself would pass.
+            outcome.repeat = same_test_command(self.suite, self.case);
+        }
+        outcome.basis.golden_files = compared_files;
+        outcome.gaps.extend(gaps);
+        Ok(CaseOutcome { differences, ..outcome })
     }
 
-    /// Returns a warning if the case does without `transcript.txt`, but seems to have had one. Accepting a case always
-    /// writes that file.
-    fn missing_transcript(&self, output: &CaseOutput, existing: &BTreeSet<String>) -> Option<Finding> {
-        if output.files.contains_key(TRANSCRIPT) {
+    /// Returns a gap if the case does without `transcript.txt`, but seems to have had one. Accepting a case always
+    /// writes that file, unless it is a scenario.
+    fn missing_transcript(&self, output: &GoldenOutput, existing: &BTreeSet<String>) -> Option<Finding> {
+        if output.files.contains_key(TRANSCRIPT) || self.case.scenario.is_some() {
             return None;
         }
         let sign = if !existing.is_empty() {
@@ -153,6 +161,6 @@ impl CaseJudge<'_> {
              compare no transcript)",
             path.display()
         );
-        Some(Finding::new(Code::GoldenFileMissing, message))
+        Some(Finding::new(Code::TranscriptNotFound, message))
     }
 }

@@ -13,8 +13,8 @@
 //!    file atomically. Files that splitbrain has not written are neither replaced nor removed.
 //! 3. A golden file is compared byte for byte with the transcript, unless its first lines demand another comparison.
 //! 4. No run outlives the runner, interrupted or not.
-//! 5. A case passes only with a valid report of a run that passed. If no check held in that run and no golden file was
-//!    compared, the case has a warning. Every report states the [`Basis`] of its verdict.
+//! 5. A case passes only with a valid report of its run, and if `decide` passes the findings of the run and of the
+//!    comparison together. Every report states the [`Basis`] of its verdict.
 //!
 //! Deliberately missing: a cache of scripts that passed, and watching files for changes. A run takes only some
 //! hundredths of a second.
@@ -33,6 +33,7 @@ mod discovery;
 mod divergence;
 mod evidence;
 mod exchange;
+mod golden_output;
 mod header;
 mod ignore_file;
 mod judge;
@@ -53,7 +54,6 @@ mod run_page;
 mod scenario;
 mod script_files;
 mod skipping;
-mod snapshots;
 mod suite;
 mod system_file;
 mod system_owner;
@@ -67,11 +67,12 @@ pub use case::{SCRIPTS, SNAPSHOTS, TRANSCRIPT, is_script};
 pub use discovery::ScriptSelection;
 pub use evidence::RunEvidence;
 pub use exchange::{RunReporter, RunRequest};
+pub use golden_output::{GoldenComparison, GoldenOutput, OwnFiles, RunTexts, compares_output, file_name};
 pub use header::GoldenKind;
 pub use ignore_file::{IGNORE_FILE, ignore_file_text};
 pub use listing::list;
 pub use mode::Mode;
-pub use outcome::UNANSWERED;
+pub use outcome::{GoldenDifference, UNANSWERED};
 pub use recognition::{has_only_comments, looks_like_script};
 pub use report::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
@@ -80,9 +81,6 @@ pub use review::Review;
 pub use run::Suite;
 pub use scenario::{ScenarioKind, is_scenario};
 pub use script_files::{foreign_files, scripts_below};
-pub use snapshots::{
-    GoldenComparison, RunOutput, accept_snapshots, compare_run, compare_snapshots, compares_output, unused_snapshots,
-};
 pub use suite::test;
 pub use system_file::SystemFile;
 pub use system_owner::claim_for_system;

@@ -8,10 +8,10 @@ use std::process::ExitStatus;
 use splitbrain_commands::{ScriptOutcome, UnansweredOperations};
 use splitbrain_core::base::input_text::TextFault;
 use splitbrain_core::base::{Verdict, counted};
-use splitbrain_core::finding::Finding;
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 use splitbrain_diagram::visible;
 
-use crate::basis::{Basis, Pass};
+use crate::basis::Basis;
 use crate::case::{Case, TRANSCRIPT};
 use crate::difference::TextDiff;
 use crate::evidence::RunEvidence;
@@ -38,7 +38,7 @@ pub enum CaseStatus {
     Failed,
     /// A node exited by itself, or broke the protocol.
     NodeFault,
-    /// A check rests on a gap, or a limit was reached.
+    /// A check or a golden file rests on a gap, or a limit was reached.
     Undecided,
     /// The script has an error.
     Mistake,
@@ -46,7 +46,27 @@ pub enum CaseStatus {
     Environment,
 }
 
+/// Proof that no finding forbids the pass of a case. Only [`CaseStatus::decided`] creates it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Pass(());
+
 impl CaseStatus {
+    /// Returns the status that stands for the verdict of [`decide`].
+    pub(super) fn decided<'f>(
+        findings: impl IntoIterator<Item = &'f Finding>,
+        stop: Option<Verdict>,
+        policy: VerdictPolicy,
+    ) -> Self {
+        match decide(findings, stop, policy) {
+            Verdict::Passed => Self::Passed(Pass(())),
+            Verdict::Failed => Self::Failed,
+            Verdict::NodeFault => Self::NodeFault,
+            Verdict::Undecided => Self::Undecided,
+            Verdict::Mistake => Self::Mistake,
+            Verdict::Environment | Verdict::Interrupted => Self::Environment,
+        }
+    }
+
     /// Returns the name of the status in JSON and JUnit reports.
     #[must_use]
     pub fn name(self) -> &'static str {
@@ -129,6 +149,9 @@ pub const UNANSWERED: &str = "unanswered: ";
 /// Why a case or a suite without any other failure does not pass.
 pub(super) const DENIED_WARNINGS: &str = "there are warnings, and --deny-warnings is set";
 
+/// What reports say about orphaned golden files.
+pub(super) const UNREFERENCED: &str = "golden files that no script produces";
+
 /// What reports say about a case that passed by its checks and snapshots alone.
 pub(super) const NO_TRANSCRIPT: &str = "no transcript was compared";
 
@@ -157,6 +180,8 @@ pub struct CaseOutcome {
     pub evidence: RunEvidence,
     /// The verdict and the failed checks of the first run. `None` if the script was not executed.
     pub run: Option<ScriptOutcome>,
+    /// What the runs and the comparison could not test, and their warnings.
+    pub gaps: Vec<Finding>,
     /// The first line of the error that kept the script from being executed.
     pub error: Option<String>,
     /// One line about a case whose nodes have moved the user's files, or whose repeated runs differ in what is not
@@ -197,6 +222,7 @@ impl CaseOutcome {
             stderr: String::new(),
             evidence: RunEvidence::default(),
             run: None,
+            gaps: Vec::new(),
             error: None,
             notice: None,
             accept: None,
@@ -221,15 +247,10 @@ impl CaseOutcome {
         differences
     }
 
-    /// Returns what the run could not test.
-    pub(super) fn gaps(&self) -> &[Finding] {
-        self.run.as_ref().map_or(&[], |run| &run.gaps)
-    }
-
     /// Returns a line for each of the first gaps. There are none if the run did not pass, because reports then show its
     /// standard error.
     pub(super) fn warnings(&self) -> Vec<String> {
-        let gaps = if self.stderr.is_empty() { self.gaps() } else { &[] };
+        let gaps = if self.stderr.is_empty() { &self.gaps[..] } else { &[] };
         let line = |gap: &Finding| visible(&gap.in_script(self.case.script.display()));
         let mut lines: Vec<_> = gaps.iter().take(WARNINGS_SHOWN).map(line).collect();
         if gaps.len() > lines.len() {
@@ -267,6 +288,22 @@ impl GoldenDifference {
         Self { path: path.to_owned(), what: DifferenceKind::Problem(words.to_string()) }
     }
 
+    /// Describes the first line that differs, or else says what is wrong with the file.
+    #[must_use]
+    pub fn in_one_line(&self) -> String {
+        self.what.diff().and_then(TextDiff::first_difference).unwrap_or_else(|| self.what.sentence())
+    }
+
+    /// Returns the failure that the difference is. Its evidence is the diff. `None` for a change by `--accept`.
+    #[must_use]
+    pub fn finding(&self) -> Option<Finding> {
+        let name = self.path.file_name().unwrap_or_default().display();
+        let message = format!("{}: {}", self.path.display(), self.what.sentence());
+        let mut finding = Finding::new(self.what.code()?, message).about(name);
+        finding.evidence = self.what.diff().iter().flat_map(|diff| lines_of(&diff.to_string())).collect();
+        Some(finding)
+    }
+
     /// Returns whether the golden file exists, and has other content than the output.
     pub(super) fn is_difference(&self) -> bool {
         matches!(self.what, DifferenceKind::Differs(_))
@@ -276,6 +313,10 @@ impl GoldenDifference {
     pub(super) fn must_be_edited(&self) -> bool {
         matches!(&self.what, DifferenceKind::Fault(fault) if fault.must_be_edited())
     }
+}
+
+fn lines_of(text: &str) -> Vec<String> {
+    text.lines().map(str::to_owned).collect()
 }
 
 /// How a golden file and the output of a run differ.
@@ -416,6 +457,19 @@ pub enum RunVariation {
 }
 
 impl DifferenceKind {
+    /// Returns the code of the failure, or `None` for a change by `--accept`.
+    #[must_use]
+    pub fn code(&self) -> Option<Code> {
+        match self {
+            Self::Missing { .. } => Some(Code::GoldenFileMissing),
+            Self::Differs(_) => Some(Code::GoldenFileDiffers),
+            Self::StaleSnapshot => Some(Code::GoldenFileUnused),
+            Self::Fault(_) | Self::Problem(_) => Some(Code::GoldenFileInvalid),
+            Self::Varies { .. } => Some(Code::NotDeterministic),
+            Self::Written | Self::Removed => None,
+        }
+    }
+
     /// Returns the difference as a sentence.
     #[must_use]
     pub fn sentence(&self) -> String {

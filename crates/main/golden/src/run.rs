@@ -27,7 +27,7 @@ use crate::discovery::ScriptSelection;
 use crate::exchange::{ExecutedRun, RunReport, RunRequest};
 use crate::header::GoldenKind;
 use crate::mode::{CI_VARIABLES, Mode};
-use crate::outcome::{CaseOutcome, CaseStatus, GoldenDifference};
+use crate::outcome::{CaseOutcome, GoldenDifference};
 use crate::wall_time::{WallTime, now};
 
 /// The scripts to test, and how.
@@ -48,8 +48,8 @@ pub struct Suite {
     pub mode: Mode,
     /// Whether the user is asked about each case that `--accept` would change.
     pub is_reviewed: bool,
-    /// Whether a case or a suite with warnings can pass.
-    pub warnings: VerdictPolicy,
+    /// What a case or a suite needs to pass, beyond the default rule.
+    pub policy: VerdictPolicy,
     /// What newly accepted golden files contain. Without a choice this is usually the transcript.
     pub new_goldens: Option<GoldenKind>,
     /// Further arguments of `master run` for every run, such as `["--step-limit", "5"]`.
@@ -81,13 +81,14 @@ impl RunStarter<'_> {
         &self,
         case: &Case,
         seed: Option<u64>,
+        has_golden_files: bool,
         temporary: &Path,
         resident: &mut Option<ResidentChild>,
     ) -> Result<RunResult, SystemError> {
         let attempt = || format!("create a directory for a run in {}", temporary.display());
         let record = TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))?;
         let parent = std::process::id().cast_signed();
-        RunRequest { parent, backup_cutoff: Some(backup_cutoff()) }.write(record.path())?;
+        RunRequest { parent, backup_cutoff: Some(backup_cutoff()), has_golden_files }.write(record.path())?;
         let start = now();
         let name = format!("the run of {}", case.shown());
         let arguments = self.arguments(case, seed, record.path());
@@ -126,7 +127,7 @@ impl RunStarter<'_> {
     /// Returns the arguments of `master run`.
     fn arguments(&self, case: &Case, seed: Option<u64>, record: &Path) -> Vec<OsString> {
         let mut arguments = vec!["--transcript".into(), "--for-test".into(), record.into()];
-        // A run cannot know which of its warnings count. That depends on its golden files, and on other seeds.
+        // The case is decided as a whole, with the warnings of its comparison and of other seeds.
         let is_for_run = |option: &&String| *option != "--deny-warnings";
         arguments.extend(self.suite.run_options.iter().filter(is_for_run).map(OsString::from));
         arguments.extend(case.set_options().map(OsString::from));
@@ -164,17 +165,18 @@ pub(super) struct RunResult {
 }
 
 impl RunResult {
-    /// Returns the results of a run that passed, or else the status of its case.
-    pub(super) fn passed(&self) -> Result<&ExecutedRun, CaseStatus> {
-        let verdict = self.report.as_ref().map_or(Verdict::Environment, RunReport::verdict);
-        match verdict {
-            Verdict::Passed => self.executed().ok_or(CaseStatus::Environment),
-            Verdict::Failed => Err(CaseStatus::Failed),
-            Verdict::NodeFault => Err(CaseStatus::NodeFault),
-            Verdict::Undecided => Err(CaseStatus::Undecided),
-            Verdict::Mistake => Err(CaseStatus::Mistake),
-            Verdict::Environment | Verdict::Interrupted => Err(CaseStatus::Environment),
-        }
+    /// Returns the verdict of the run alone.
+    pub(super) fn verdict(&self) -> Verdict {
+        self.report.as_ref().map_or(Verdict::Environment, RunReport::verdict)
+    }
+
+    /// Returns the verdict of the error that has ended the run, or has kept it from starting or reporting.
+    pub(super) fn stop(&self) -> Option<Verdict> {
+        self.executed().map_or(Some(self.verdict()), |run| run.outcome.stop)
+    }
+
+    pub(super) fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.executed().into_iter().flat_map(|run| run.outcome.findings())
     }
 
     /// Returns the results of the script, if it was executed.
@@ -182,13 +184,6 @@ impl RunResult {
         match &self.report {
             Ok(RunReport::Executed(run)) => Some(run),
             Ok(RunReport::Invalid { .. } | RunReport::SystemFailure { .. }) | Err(_) => None,
-        }
-    }
-
-    /// Drops the gaps of the run for which `is_kept` is false.
-    pub(super) fn retain_gaps(&mut self, is_kept: impl FnMut(&Finding) -> bool) {
-        if let Ok(RunReport::Executed(run)) = &mut self.report {
-            run.outcome.gaps.retain(is_kept);
         }
     }
 
@@ -258,7 +253,7 @@ mod tests {
             let error = report.as_ref().unwrap_err().to_string();
             assert!(error.starts_with(message), "{error}");
             let run = RunResult { end, report, stderr: Capture::default(), record, wall_time: WallTime::default() };
-            assert_eq!(run.passed().err(), Some(CaseStatus::Environment));
+            assert_eq!((run.verdict(), run.stop()), (Verdict::Environment, Some(Verdict::Environment)));
         }
     }
 }

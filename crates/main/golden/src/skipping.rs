@@ -5,7 +5,9 @@
 
 use std::path::Path;
 
-use splitbrain_commands::find_unmet_need;
+use splitbrain_commands::{ScriptOutcome, find_unmet_need};
+use splitbrain_core::base::Verdict;
+use splitbrain_core::finding::Code;
 use splitbrain_script::Source;
 
 use crate::case::{Case, conflicts_with_system, statements};
@@ -71,4 +73,22 @@ fn describe_unmet_need(case: &Case) -> Option<String> {
         return None;
     }
     find_unmet_need(&statements(case)?).map(|need| visible(&need))
+}
+
+/// Returns what the system lacks for a scenario, if only its run could show that. A run that has seen a bug is never
+/// skipped.
+pub(super) fn unmet_need_of_run(run: &ScriptOutcome) -> Option<String> {
+    // What a script expects after a fault need not hold without the fault.
+    let is_expectation =
+        |code| matches!(code, Code::Unexpected | Code::UnmetRequirement | Code::DidNotSucceed | Code::DidNotFail);
+    if run.stop.is_some() || !run.failures.iter().all(|failure| is_expectation(failure.finding.code)) {
+        return None;
+    }
+    if run.lacks_roles {
+        let reason = "no server has reported a role; add `role` to `done` (see `master help manual node-protocol`)";
+        return Some(reason.to_owned());
+    }
+    let clock = run.gaps.iter().find(|gap| gap.code == Code::ClockInRealTime && gap.is_undecided());
+    let reason = "`clock` needs servers that run in virtual time (see `master help manual virtual-time`)";
+    (clock.is_some() && run.verdict == Verdict::Undecided).then(|| reason.to_owned())
 }

@@ -24,7 +24,7 @@ use crate::case_runner::{CaseRunner, Progress};
 use crate::difference::visible;
 use crate::directory::unreferenced;
 use crate::discovery::{FoundScripts, ScriptSelection, discover};
-use crate::outcome::{CaseOutcome, CaseStatus};
+use crate::outcome::{CaseOutcome, CaseStatus, UNREFERENCED};
 use crate::prerequisites::{Admission, Prerequisites};
 use crate::report::Reporters;
 use crate::review::Review;
@@ -63,10 +63,9 @@ pub struct Summary {
     pub without_transcript: usize,
     /// How many files did not run as scripts, because an ignore file lists them.
     pub ignored_files: usize,
-    /// The warnings that concern no single case.
+    /// The gaps that concern no single case.
     pub gaps: Vec<Finding>,
-    /// Whether these warnings fail the suite.
-    warnings: VerdictPolicy,
+    policy: VerdictPolicy,
     /// Golden files that no script produces. They are searched for only if all scripts are selected, and by the first shard.
     pub unreferenced: Vec<PathBuf>,
     /// Scripts that were not run because of their extensions, such as `A.TXT`. They are listed where unreferenced
@@ -76,8 +75,6 @@ pub struct Summary {
     pub wall: WallTime,
     /// Whether a signal has ended the suite early.
     pub is_interrupted: bool,
-    /// Whether other shards run the other cases.
-    pub is_shard: bool,
 }
 
 impl Summary {
@@ -96,12 +93,11 @@ impl Summary {
             without_transcript: 0,
             ignored_files: found.ignored_files,
             gaps: found.gaps.clone(),
-            warnings: suite.warnings,
+            policy: suite.policy,
             unreferenced: Vec::new(),
             left_out: found.left_out.clone(),
             wall: WallTime::default(),
             is_interrupted: false,
-            is_shard: suite.selection.shard.is_some(),
         }
     }
 
@@ -120,28 +116,30 @@ impl Summary {
         self.counts.values().sum::<usize>() - self.skipped()
     }
 
+    /// Returns the gaps that concern no single case, and keep the suite from passing.
+    pub(super) fn blocking_gaps(&self) -> impl Iterator<Item = &Finding> {
+        self.gaps.iter().filter(|gap| decide([*gap], None, self.policy) != Verdict::Passed)
+    }
+
     /// Returns whether the warnings that concern no single case fail the suite.
     pub(super) fn has_denied_warnings(&self) -> bool {
-        decide(&self.gaps, None, self.warnings) != Verdict::Passed
+        decide(&self.gaps, None, self.policy) == Verdict::Failed
     }
 
     pub(super) fn skipped(&self) -> usize {
         self.counts.get(&CaseStatus::Skipped).copied().unwrap_or(0)
     }
 
-    /// Returns the verdict that decides the exit code: the worst verdict of all cases.
+    /// Returns the verdict that decides the exit code: the worst of the cases and of the suite's own findings.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         if self.is_interrupted {
             return Verdict::Interrupted;
         }
-        // Nothing was tested. A shard may pass without a case, so it may pass with only skipped ones too.
-        if self.skipped() == self.cases && !self.is_shard && self.unreferenced.is_empty() {
-            return Verdict::Undecided;
-        }
-        let unreferenced_goldens = if self.unreferenced.is_empty() { Verdict::Passed } else { Verdict::Failed };
-        let worst = self.counts.keys().map(|status| status.verdict()).fold(unreferenced_goldens, Verdict::max);
-        decide(&self.gaps, Some(worst), self.warnings)
+        let orphan = |path: &PathBuf| Finding::new(Code::GoldenFileUnused, UNREFERENCED).about(path.display());
+        let orphans: Vec<_> = self.unreferenced.iter().map(orphan).collect();
+        let own = decide(self.gaps.iter().chain(&orphans), None, self.policy);
+        self.counts.keys().map(|status| status.verdict()).fold(own, Verdict::max)
     }
 }
 
@@ -204,6 +202,10 @@ pub fn test(
         summary.unreferenced = unreferenced(scripts, snapshots, goldens)?;
         summary.unreferenced.retain(|path| belongs_to(path.strip_prefix(snapshots).unwrap_or(path), system.as_ref()));
     }
+    // A shard may pass without a case, so it may pass with only skipped ones too.
+    if summary.skipped() == summary.cases && suite.selection.shard.is_none() {
+        summary.gaps.push(Finding::new(Code::NothingTested, "all cases were skipped"));
+    }
     summary.wall = start.elapsed();
     reports.end(&summary)?;
     Ok(summary.verdict())
@@ -224,7 +226,7 @@ fn run_after_prerequisites(runner: &CaseRunner<'_>, prerequisites: &Prerequisite
     }
 }
 
-/// Returns a warning if the directory of `--snapshots` is missing, or has no transcript of any script. Scripts with
+/// Returns a gap if the directory of `--snapshots` is missing, or has no transcript of any script. Scripts with
 /// checks pass without a transcript, so they would not notice a wrong directory.
 fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Finding> {
     let selection = &suite.selection;
@@ -237,7 +239,8 @@ fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Findin
         "--snapshots {}: {problem}; correct the path, or create the golden files with --accept",
         visible(&selection.snapshots.display().to_string())
     );
-    Some(Finding::new(Code::NothingTested, message))
+    let needs_none = found.cases.iter().all(|case| case.scenario.is_some());
+    Some(Finding::new(if needs_none { Code::UnusedSelection } else { Code::TranscriptNotFound }, message))
 }
 
 /// Returns a note for each two scripts whose golden directories are one on a file system that ignores case.

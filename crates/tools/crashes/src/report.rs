@@ -295,12 +295,19 @@ impl CrashReport {
     /// Returns the verdict, which is `Passed` only if there are disk calls and every point has passed.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
+        decide(&self.findings(), None, VerdictPolicy::default())
+    }
+
+    /// Returns the failures and the gaps of the sweep.
+    #[must_use]
+    pub fn findings(&self) -> Vec<Finding> {
         let mut findings: Vec<_> = self.groups.iter().map(PointGroup::finding).collect();
         findings.extend(self.vacuous.iter().map(|reason| Finding::new(Code::NoCrashPoints, reason)));
         if self.tested < self.points {
             findings.push(Finding::new(Code::IncompleteSweep, "not all crash points were tested"));
         }
-        decide(findings.iter().chain(&self.gaps), None, VerdictPolicy::default())
+        findings.extend(self.gaps.iter().cloned());
+        findings
     }
 }
 

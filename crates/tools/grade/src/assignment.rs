@@ -5,11 +5,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{
-    Script, Statement, TABLE, check, client_programs, find_unmet_need, joined_nodes, parse_checked,
+    Script, Statement, TABLE, check, client_programs, find_unmet_need, joined_nodes, parse_checked, snapshot_names,
 };
 use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
-use splitbrain_core::finding::{Code, Finding};
-use splitbrain_golden::{ScenarioKind, SystemFile, compares_output, is_scenario, is_script, scripts_below};
+use splitbrain_golden::{ScenarioKind, SystemFile, compares_output, file_name, is_scenario, is_script, scripts_below};
 use splitbrain_script as script;
 use splitbrain_script::{DiagnosticReport, Source};
 
@@ -30,12 +29,10 @@ pub struct GradedScript {
     pub text: String,
     /// The directory of its golden files, if it has any.
     pub golden: Option<PathBuf>,
-    /// A warning if the script seems to lack its golden files.
-    pub gap: Option<Finding>,
+    /// Whether these files hold output of the script.
+    pub is_compared: bool,
     /// The first words of the commands that `run` gives to servers and clients.
     pub programs: Vec<String>,
-    /// Whether the script is a scenario.
-    pub is_scenario: bool,
 }
 
 pub(super) fn usage_error<T>(text: impl std::fmt::Display) -> Result<T, ToolError> {
@@ -47,7 +44,7 @@ pub(super) fn usage_error<T>(text: impl std::fmt::Display) -> Result<T, ToolErro
 /// script. `skip` gets each scenario that is left out, with what the servers lack for it.
 ///
 /// # Errors
-/// There is no script, or one has an error, runs no program or checks nothing.
+/// There is no script, or one has an error, runs no program, checks nothing or lacks a golden file.
 pub fn read_scripts(
     folder: &Path,
     goldens: Option<&Path>,
@@ -94,12 +91,9 @@ pub fn read_scripts(
         }
         result => result,
     };
-    let mut scripts: Vec<_> = paths.iter().map(read).collect::<Result<_, _>>()?;
+    let scripts: Vec<_> = paths.iter().map(read).collect::<Result<_, _>>()?;
     if goldens.is_some() && scripts.iter().all(|script| script.golden.is_none()) {
-        let message = "--snapshots has no directory for any script, so no golden file was compared; correct the path";
-        for script in &mut scripts {
-            script.gap = Some(Finding::new(Code::NothingChecked, message));
-        }
+        return usage_error("--snapshots has no directory for any script; correct the path, or omit the option");
     }
     Ok(scripts)
 }
@@ -180,16 +174,16 @@ fn read_script(
         ));
     }
     let of_system = |golden: PathBuf| system.map_or_else(|| golden.clone(), |system| system.golden_directory(&golden));
-    let golden = goldens.map(|goldens| of_system(goldens.join(&name))).filter(|golden| golden.is_dir());
+    let golden = goldens.map(|goldens| of_system(goldens.join(&name)));
+    let snapshots = snapshot_names(&script.statements);
+    refuse_uncompared_snapshots(&shown, &snapshots, golden.as_deref())?;
+    let golden = golden.filter(|golden| golden.is_dir());
     let statements = || script.statements.iter().flat_map(Statement::and_nested);
-    // A snapshot checks something only with a golden file.
-    let is_snapshot = |statement: &Statement| statement.action.facts().snapshot_name.is_some();
-    let has_snapshots = statements().any(is_snapshot);
     let is_compared = match &golden {
-        Some(golden) => has_snapshots || compares_output(golden)?,
+        Some(golden) => !snapshots.is_empty() || compares_output(golden)?,
         None => false,
     };
-    if !is_compared && !statements().any(|statement| statement.command.is_check && !is_snapshot(statement)) {
+    if !is_compared && !statements().any(|statement| statement.command.is_check) {
         return usage_error(format!(
             "{shown} checks nothing, so every program would pass; add `workload`, `expect` or `verify`, or a golden file in --snapshots"
         ));
@@ -198,10 +192,25 @@ fn read_script(
     let of_servers = runs.filter_map(|run| shlex::split(run.arguments[0].as_deref()?)?.into_iter().next());
     let programs = of_servers.chain(client_programs(&script.statements).filter_map(|words| words.first().cloned()));
     let programs = programs.collect();
-    let lacks_goldens = has_snapshots && goldens.is_some() && golden.is_none();
-    let message = "the snapshots were not compared, because --snapshots has no directory for this script";
-    let gap = lacks_goldens.then(|| Finding::new(Code::GoldenFileMissing, message));
-    Ok(GradedScript { name, points, text, golden, gap, programs, is_scenario: is_scenario(path) })
+    Ok(GradedScript { name, points, text, golden, is_compared, programs })
+}
+
+/// Refuses a script with a snapshot that has no file in `golden`, because every program would pass that snapshot.
+fn refuse_uncompared_snapshots(script: &str, snapshots: &[&str], golden: Option<&Path>) -> Result<(), ToolError> {
+    for snapshot in snapshots {
+        let remedy = match golden.map(|golden| golden.join(file_name(snapshot))) {
+            Some(path) if path.is_file() => continue,
+            Some(path) => {
+                format!(
+                    "{} does not exist; correct --snapshots, or create it with `master test --accept`",
+                    path.display()
+                )
+            }
+            None => "name the directory of golden files with --snapshots".to_owned(),
+        };
+        return usage_error(format!("{script}: `snapshot {snapshot}` checks nothing without a golden file; {remedy}"));
+    }
+    Ok(())
 }
 
 /// Parses a script in lines, and checks it against its servers.

@@ -30,6 +30,9 @@ use crate::other_user::{check_shared_folders, create_temporary, temporary_parent
 use crate::reports::{course_files, submission_files};
 use crate::results::{BUILD_LOG, ResultFolder, SAVED};
 
+/// Rises when the rules of verdicts change, so that `--resume` keeps no grade that was given under others.
+const RULES_VERSION: u32 = 2;
+
 /// What is graded, and how.
 pub struct Course {
     /// The directories of the submissions. Each is named by its last part.
@@ -158,7 +161,7 @@ fn inputs_hash(course: &Course, script: &GradedScript) -> u128 {
     let BoxRules { kind, limits, shared, hidden: _ } = &course.rules;
     // Points are no part of it: a change of them needs no run.
     let commands: Vec<_> = script.text.lines().filter(|line| !line.starts_with('#')).collect();
-    let inputs = (env!("CARGO_PKG_VERSION"), commands, golden, &course.build, kind, limits, shared);
+    let inputs = (env!("CARGO_PKG_VERSION"), RULES_VERSION, commands, golden, &course.build, kind, limits, shared);
     xxh3_128(format!("{inputs:?}").as_bytes())
 }
 
@@ -241,7 +244,7 @@ impl Grading<'_> {
                 points: script.points,
                 runs: seeds().map(|seed| (seed, result(seed).grade.clone())).collect(),
                 services: seeds().flat_map(|seed| result(seed).services.clone()).collect(),
-                gaps: seeds().flat_map(|seed| result(seed).gaps.clone()).chain(script.gap.clone()).collect(),
+                gaps: seeds().flat_map(|seed| result(seed).gaps.clone()).collect(),
                 basis,
             }
         });

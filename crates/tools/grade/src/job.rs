@@ -15,20 +15,20 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{
-    OnFinding, OutputForm, PlainOutput, ResultsOutput, RunOptions, Script, ScriptOutcome, SnapshotOutput,
-    networked_program, run_script, snapshot_names,
+    OnFinding, OutputForm, PlainOutput, ResultsOutput, RunOptions, Script, ScriptFailure, ScriptOutcome,
+    SnapshotOutput, networked_program, run_script, snapshot_names,
 };
 use splitbrain_container::{
     ExceededLimit, GuardConfig, Guarded, NOBODY, Orphans, ResourceLimits, SandboxReport, encode_config,
     enter_own_mounts, follow_parent, is_refusal, node_command, refusal, send_configs,
 };
 use splitbrain_core::base::{NodeName, SystemError, Verdict, beginning};
-use splitbrain_core::finding::Finding;
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 use splitbrain_core::trace::{
     Death, Event, EventHeader, Interest, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
 };
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
-use splitbrain_golden::{Basis, GoldenComparison, RunOutput, compare_run};
+use splitbrain_golden::{Basis, GoldenComparison, GoldenDifference, GoldenOutput, OwnFiles, RunTexts, TRANSCRIPT};
 use splitbrain_logs::exception_in_file;
 use splitbrain_os::children::end_in_words;
 use splitbrain_os::temporary::{TemporaryDirectory, full_file_system};
@@ -60,6 +60,8 @@ const MANY_MESSAGES: u64 = 1_000;
 const BUILD: &str = "build";
 /// The most gaps that are kept of one run.
 const MAX_GAPS: usize = 10;
+/// The most failures that are named of one run, besides its first.
+const MAX_OTHER_REASONS: usize = 20;
 /// The most characters of a reason.
 const REASON_CHARACTERS: usize = 300;
 /// The most bytes that are kept of the beginning of a log, and of what a run has printed.
@@ -163,7 +165,7 @@ impl Job {
                     return Ok(None);
                 };
                 let mut result = run.result()?;
-                if let RunGrade::Failed { evidence: saved, reason } = &mut result.grade {
+                if let RunGrade::Failed { evidence: saved, reason, .. } = &mut result.grade {
                     let attempt = || format!("write to {}", evidence.display());
                     run.save(&results.join(evidence), reason).map_err(SystemError::while_trying(attempt))?;
                     *saved = Some(evidence.clone());
@@ -182,7 +184,32 @@ pub(super) fn grade_of_listing(error: &ListError) -> RunGrade {
 }
 
 fn failed(reason: &str) -> RunGrade {
-    RunGrade::Failed { reason: visible(&beginning(reason, REASON_CHARACTERS)), evidence: None }
+    failed_also(reason, [])
+}
+
+/// Returns the grade of a run that has failed for several reasons.
+fn failed_also(reason: &str, others: impl IntoIterator<Item = String>) -> RunGrade {
+    let shown = |reason: &str| visible(&beginning(reason, REASON_CHARACTERS));
+    let other_reasons = others.into_iter().take(MAX_OTHER_REASONS).map(|other| shown(&other)).collect();
+    RunGrade::Failed { reason: shown(reason), other_reasons, evidence: None }
+}
+
+/// Says how a golden file differs, without its path, which is the teacher's.
+fn reason_of_difference(difference: &GoldenDifference) -> Result<String, SystemError> {
+    let name = difference.path.file_stem().unwrap_or_default().display();
+    let is_output = difference.path.ends_with(TRANSCRIPT);
+    let subject = if is_output { "the output".to_owned() } else { format!("the snapshot `{name}`") };
+    match difference.what.code() {
+        Some(Code::GoldenFileDiffers) => {
+            Ok(format!("{subject} differs from its golden file at {}", difference.in_one_line()))
+        }
+        Some(Code::GoldenFileUnused) => Ok(format!("the run never took {subject}, which has a golden file")),
+        // The golden file is at fault, and not the submission.
+        _ => Err(SystemError {
+            attempt: format!("compare with {}", difference.path.display()),
+            source: io::Error::other(difference.in_one_line()),
+        }),
+    }
 }
 
 /// Returns the grade for what a sandbox reports. `subject` is who has gone over a limit.
@@ -289,7 +316,7 @@ impl<'j> GradedRun<'j> {
             form: OutputForm::Transcript,
             snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::SkipRest,
-            has_golden_files: script.golden.is_some(),
+            has_golden_files: script.is_compared,
             // Marks in real time would depend on the load of the machine.
             spawner: Box::new(nodes.with_time(TimeMode::Virtual).confined_by(Rc::clone(&boxes) as _)),
             interruption: interruption.clone(),
@@ -318,75 +345,85 @@ impl<'j> GradedRun<'j> {
     }
 
     fn result(&self) -> Result<RunResult, SystemError> {
-        let without_points = |grade| RunResult {
-            grade,
-            services: self.outcome.tested_services.clone(),
-            gaps: self.gaps_of(&self.outcome),
-            basis: Basis::default(),
-        };
-        if let Some(grade) = self.failure()? {
-            return Ok(without_points(grade));
+        let services = self.outcome.tested_services.clone();
+        let without_points =
+            |grade, gaps| RunResult { grade, services: services.clone(), gaps, basis: Basis::default() };
+        if let Some(grade) = self.exceeded_limit() {
+            return Ok(without_points(grade, self.gaps_with(None)));
         }
-        let golden_files = match self.compare()? {
-            GoldenComparison::Matches { files } => files,
-            GoldenComparison::Differs(difference) => return Ok(without_points(failed(&difference))),
-        };
-        let basis = Basis { checks: self.outcome.checks.clone(), golden_files };
-        let mut gaps = self.gaps_of(&self.outcome);
-        gaps.extend(basis.gap());
-        Ok(RunResult { grade: RunGrade::Passed, services: self.outcome.tested_services.clone(), gaps, basis })
+        // The golden files of a run that did not pass depend on what went wrong.
+        if self.outcome.verdict != Verdict::Passed {
+            return Ok(without_points(self.grade_of_failure()?, self.gaps_with(None)));
+        }
+        let GoldenComparison { differences, compared_files, .. } = self.compare()?;
+        let basis = Basis { checks: self.outcome.checks.clone(), golden_files: compared_files };
+        let gap = basis.gap().filter(|_| differences.is_empty());
+        let mismatches: Vec<_> = differences.iter().filter_map(GoldenDifference::finding).collect();
+        let findings = self.outcome.findings().chain(&mismatches).chain(&gap);
+        let verdict = decide(findings, self.outcome.stop, VerdictPolicy::default());
+        let gaps = self.gaps_with(gap.as_ref());
+        if verdict == Verdict::Passed {
+            return Ok(RunResult { grade: RunGrade::Passed, services, gaps, basis });
+        }
+        let reasons: Vec<_> = differences.iter().map(reason_of_difference).collect::<Result<_, _>>()?;
+        let mut reasons = reasons.into_iter().chain(gap.map(|gap| format!("no verdict: {gap}")));
+        let first = reasons.next().expect("the run itself has passed");
+        Ok(without_points(failed_also(&first, reasons), gaps))
     }
 
     fn compare(&self) -> Result<GoldenComparison, SystemError> {
-        let Some(golden) = &self.script.golden else { return Ok(GoldenComparison::Matches { files: 0 }) };
-        let output = RunOutput {
-            transcript: &self.transcript.text(),
-            printed: &self.printed.text(),
-            results: &self.results.text(),
-            has_network: networked_program(&self.parsed.statements).is_some(),
-            snapshots: &self.snapshots,
-            snapshot_names: &snapshot_names(&self.parsed.statements),
+        let Some(golden) = &self.script.golden else { return Ok(GoldenComparison::default()) };
+        let statements = &self.parsed.statements;
+        let texts = RunTexts {
+            transcript: Some(self.transcript.text()),
+            printed: Some(self.printed.text()),
+            results: Some(self.results.text()),
         };
-        compare_run(golden, &output)
+        GoldenOutput::of_snapshots(&self.snapshots.texts())
+            .with_transcript(golden, &texts, networked_program(statements).is_some(), None)?
+            .compare(golden, OwnFiles::Snapshots(&snapshot_names(statements)))
     }
 
-    /// Returns the grade of a run that did not pass, whatever its golden files say.
-    fn failure(&self) -> Result<Option<RunGrade>, SystemError> {
+    /// Returns the grade of a run that the sandbox has ended or refused.
+    fn exceeded_limit(&self) -> Option<RunGrade> {
         let sent_too_much = self.monitor.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
         // Which of several servers is the first to be found over a limit depends on the machine, so none is named.
-        if let Some(report) = self.boxes.first_violation().into_iter().chain(sent_too_much).min() {
-            let subject = self.subject_of(&report);
-            return Ok(Some(grade_of_report(report, &subject, &self.boxes.rules.limits)));
+        let report = self.boxes.first_violation().into_iter().chain(sent_too_much).min()?;
+        let subject = self.subject_of(&report);
+        let grade = grade_of_report(report, &subject, &self.boxes.rules.limits);
+        let RunGrade::Failed { reason, .. } = &grade else { return Some(grade) };
+        // Commands fail when the sandbox ends a server, but that makes no read stale.
+        let is_wrong_read = |failure: &&ScriptFailure| {
+            matches!(failure.finding.code, Code::Linearizable | Code::Sequential | Code::Sessions)
+        };
+        let wrong_reads = self.outcome.failures.iter().filter(is_wrong_read);
+        Some(failed_also(reason, wrong_reads.map(|failure| failure.finding.message.clone())))
+    }
+
+    /// Returns the grade of a run that did not pass by its own findings.
+    fn grade_of_failure(&self) -> Result<RunGrade, SystemError> {
+        if matches!(self.outcome.stop, Some(Verdict::Environment | Verdict::Interrupted | Verdict::Mistake)) {
+            let reason = self.outcome.stopped.as_deref().and_then(|reason| reason.lines().next());
+            return Ok(RunGrade::NotGraded { reason: self.without_paths(reason.unwrap_or_default()) });
         }
-        match self.outcome.verdict {
-            // The faults that needed a role have not happened.
-            Verdict::Passed if self.script.is_scenario && self.outcome.lacks_roles => {
-                Ok(Some(failed("no server has reported a role; add `role` to `done`")))
-            }
-            Verdict::Passed => Ok(None),
-            Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
-                let reason = self.outcome.stopped.as_deref().and_then(|reason| reason.lines().next());
-                Ok(Some(RunGrade::NotGraded { reason: self.without_paths(reason.unwrap_or_default()) }))
-            }
-            Verdict::Failed | Verdict::NodeFault | Verdict::Undecided => {
-                let exception = |(name, folder): (String, PathBuf)| {
-                    Some((name.parse().ok()?, exception_in_file(&folder.join("log"))?))
-                };
-                let exceptions = self.boxes.folders().into_iter().filter_map(exception).collect();
-                let exited_client = self.monitor.exited_clients.borrow().first().copied();
-                let ends = ProgramEnds { exceptions, exited_client };
-                let reason = self.without_paths(&reason(&self.outcome, &self.diagram()?, &ends));
-                Ok(Some(failed(&if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason })))
-            }
-        }
+        let exception =
+            |(name, folder): (String, PathBuf)| Some((name.parse().ok()?, exception_in_file(&folder.join("log"))?));
+        let exceptions = self.boxes.folders().into_iter().filter_map(exception).collect();
+        let exited_client = self.monitor.exited_clients.borrow().first().copied();
+        let ends = ProgramEnds { exceptions, exited_client };
+        let diagram = self.diagram()?;
+        let reason = self.without_paths(&reason(&self.outcome, &diagram, &ends));
+        let reason = if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason };
+        let others = diagram.findings.iter().skip(1).map(|finding| self.without_paths(&finding.headline(&diagram)));
+        Ok(failed_also(&reason, others))
     }
 
     /// Returns the worst gaps, unless the run has failed. They have no lines, because the teacher's file may be YAML.
-    fn gaps_of(&self, outcome: &ScriptOutcome) -> Vec<Finding> {
-        if outcome.verdict > Verdict::Undecided {
+    fn gaps_with(&self, of_basis: Option<&Finding>) -> Vec<Finding> {
+        if self.outcome.verdict > Verdict::Undecided {
             return Vec::new();
         }
-        let mut gaps: Vec<_> = outcome.gaps.iter().collect();
+        let mut gaps: Vec<_> = self.outcome.gaps.iter().chain(of_basis).collect();
         gaps.sort_by_key(|gap| !gap.is_undecided());
         let shown = |gap: &Finding| {
             let mut shown = Finding::new(gap.code, visible(&self.without_paths(&gap.message)));

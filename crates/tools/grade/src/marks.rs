@@ -80,6 +80,9 @@ pub enum RunGrade {
     Failed {
         /// The first thing that went wrong, in one line for the student.
         reason: String,
+        /// The further failures of the run, each in one line.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        other_reasons: Vec<String>,
         /// The directory with the script, the page and the logs of the run, below that of the submission's results.
         /// `None` if nothing ran, as after a build that failed.
         evidence: Option<PathBuf>,
@@ -129,14 +132,14 @@ impl Gradebook {
         self.submissions.iter().flat_map(|marks| &marks.scripts).flat_map(|script| &script.gaps)
     }
 
-    /// Returns a line for each script and kind of gap. One that most submissions have points to the script.
+    /// Returns a line for each script and code of a gap. One that most submissions have points to the script.
     #[must_use]
     pub fn gap_lines(&self) -> Vec<String> {
         let mut groups = BTreeMap::new();
         for marks in &self.submissions {
             for script in &marks.scripts {
                 for gap in &script.gaps {
-                    let group = groups.entry((&script.name, gap.kind, gap.severity));
+                    let group = groups.entry((&script.name, gap.code, gap.severity));
                     let (_, _, names) = group.or_insert((gap, &marks.name, BTreeSet::new()));
                     names.insert(&marks.name);
                 }
@@ -205,7 +208,7 @@ mod tests {
 
     #[test]
     fn parts_of_points_are_rounded_only_when_they_are_written() {
-        let failed = RunGrade::Failed { reason: String::new(), evidence: None };
+        let failed = RunGrade::Failed { reason: String::new(), other_reasons: Vec::new(), evidence: None };
         let runs = vec![(1, RunGrade::Passed), (2, failed.clone()), (3, failed)];
         let third = ScriptMarks {
             name: String::new(),

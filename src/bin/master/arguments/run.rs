@@ -52,9 +52,8 @@ pub struct RunArguments {
     /// Stop the script at its first failure, such as a failed `expect` command.
     #[arg(long)]
     pub fail_fast: bool,
-    /// Enable two extra checks. Exit with code 1 if a client gets a response that the servers' consistency guarantee
-    /// forbids. Exit with code 5 if a client operation gets no response, unless the script expects that (as in `! put
-    /// c1 x 1`, where `!` means "must fail").
+    /// Exit with code 5 if a client operation gets no response, even under a fault, unless the script expects that (as
+    /// in `! put c1 x 1`, where `!` means "must fail").
     #[arg(long)]
     pub strict: bool,
     /// Directory of golden files (the saved expected output). The script command `snapshot NAME` normally prints the

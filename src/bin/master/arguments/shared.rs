@@ -65,8 +65,8 @@ impl ParameterOptions {
 // What warnings mean for the exit code.
 #[derive(Args, Clone, Copy, Default)]
 pub struct WarningOptions {
-    /// Exit with code 1 instead of 0 if there is a warning, such as one about a fault that hit nothing (see `master help
-    /// manual verdicts`).
+    /// Exit with code 1 instead of 0 if there is a warning: advice on a likely mistake on which no check depends (see
+    /// `master help manual verdicts`).
     #[arg(long)]
     pub deny_warnings: bool,
 }

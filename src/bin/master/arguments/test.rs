@@ -39,7 +39,8 @@ pub struct TestArguments {
     #[arg(long, conflicts_with_all = ["writing", "golden", "seeds", "fail_fast", "repeat", "junit", "suite", "html", "summary"])]
     pub list: bool,
     /// After a script has passed, also run it with each seed in this inclusive range, up to the first that fails. Only
-    /// the script's checks decide these runs, because its golden files show its own seed.
+    /// the script's checks decide these runs, because its golden files show its own seed. A fault that misses
+    /// its target with one of these seeds does not count.
     #[arg(long, value_name = "FIRST..LAST", conflicts_with_all = ["writing", "golden", "repeat"], value_parser = first_and_last)]
     pub seeds: Option<(u64, u64)>,
     /// Stop at the first case that fails, in the order of --list.
@@ -70,9 +71,8 @@ pub struct TestArguments {
     /// Run each script N times and require identical results.
     #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroU32>(1..=u32::MAX.into()))]
     pub repeat: NonZeroU32,
-    /// Enable two extra checks. A script fails if a client gets a response that the servers' consistency guarantee
-    /// forbids. A script also does not pass if a client operation gets no response, unless the script expects that (as
-    /// in `! put c1 x 1`, where `!` means "must fail").
+    /// Make a script undecided if a client operation gets no response, even under a fault, unless the script expects
+    /// that (as in `! put c1 x 1`, where `!` means "must fail").
     #[arg(long)]
     pub strict: bool,
     /// Split the tests into N shards and run only shard number I, so that several machines can share the work.

@@ -8,7 +8,7 @@ use splitbrain_explore::{ReportedSchedule, SearchReport};
 
 use crate::arguments::{ReportFormat, WarningOptions};
 use crate::shared::output::{print, prose};
-use crate::shared::verdicts::conclude;
+use crate::shared::verdicts::final_verdict;
 
 /// Prints the result of a search.
 pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdict, ToolError> {
@@ -20,7 +20,7 @@ pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdi
 
 /// Returns the final verdict of a search.
 pub fn verdict_of(report: &SearchReport, options: WarningOptions) -> Verdict {
-    conclude(report.verdict(), report.gaps.iter().map(|it| &it.gap), options)
+    final_verdict(&report.findings(), None, options.policy())
 }
 
 fn text_of(report: &SearchReport) -> String {

@@ -1,18 +1,22 @@
-//! Turns warnings and errors into the verdict that decides the exit code, and tells the user why.
+//! Turns findings and errors into the verdict that decides the exit code, and tells the user why.
 
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
-use splitbrain_core::finding::{Finding, decide};
+use splitbrain_core::finding::{Finding, VerdictPolicy, decide};
 
-use crate::arguments::WarningOptions;
 use crate::shared::output::tell;
 
-/// Returns the final verdict, and says so if only --deny-warnings makes it a failure.
-pub fn conclude<'g>(verdict: Verdict, gaps: impl IntoIterator<Item = &'g Finding>, options: WarningOptions) -> Verdict {
-    let concluded = decide(gaps, Some(verdict), options.policy());
-    if concluded == Verdict::Failed && verdict == Verdict::Passed {
+/// Returns the verdict of [`decide`], and says so if only --deny-warnings makes it a failure.
+pub fn final_verdict<'f>(
+    findings: impl IntoIterator<Item = &'f Finding>,
+    stop: Option<Verdict>,
+    policy: VerdictPolicy,
+) -> Verdict {
+    let findings: Vec<_> = findings.into_iter().collect();
+    let verdict = decide(findings.iter().copied(), stop, policy);
+    if verdict != decide(findings, stop, VerdictPolicy { denies_warnings: false, ..policy }) {
         tell("failed: there are warnings, and --deny-warnings is set");
     }
-    concluded
+    verdict
 }
 
 /// Prints an error, and returns its verdict.

@@ -20,12 +20,15 @@ use splitbrain_record::{HISTORY, TRACE};
 use crate::arguments::CheckArguments;
 use crate::shared::input::is_standard_input;
 use crate::shared::output::{print, print_for_reader, prose, tell};
-use crate::shared::verdicts::conclude;
+use crate::shared::verdicts::final_verdict;
 use crate::shared::waiting::listen;
 use crate::subcommands::check::process::{CheckProcess, CheckedHistory};
 
 /// The names of histories in a directory: those of a record, of Maelstrom and of Jepsen.
 const HISTORIES: [&str; 4] = [HISTORY, "history.edn", "history.txt", "jepsen.log"];
+
+/// What is said in place of "holds" if some events could not be read.
+const PARTLY_CHECKED: &str = "no violation in the readable events";
 
 /// Judges each history, and prints the verdicts with their reasons. Returns the worst verdict.
 pub fn check(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
@@ -35,8 +38,8 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
     }
     let interruption = listen()?;
     let mut process = CheckProcess::new(arguments);
-    let mut worst = Verdict::Passed;
-    let mut gaps = Vec::new();
+    let mut stop = None;
+    let mut findings = Vec::new();
     for path in &arguments.histories {
         let path = history_in(path);
         let name = path.display();
@@ -52,25 +55,33 @@ pub fn check(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
         // The time limit is for one history. The next one gets a limit of its own.
         drop((checking, limit));
         let Some(judged) = judged else { return Ok(Verdict::Interrupted) };
-        for warning in judged.warnings {
-            let gap = Finding::new(Code::IrregularHistory, warning);
+        let is_whole = !judged.gaps.iter().any(Finding::is_undecided);
+        for gap in judged.gaps {
             tell(gap.in_script(&name));
-            gaps.push(gap);
+            findings.push(gap);
         }
         match judged.parts {
             Ok(parts) => {
                 for (verdict, text) in parts {
-                    print_for_reader(prose(&format!("{name}: {}: {text}\n", verdict_word(verdict))))?;
-                    worst = worst.max(verdict);
+                    let word =
+                        if verdict == Verdict::Passed && !is_whole { PARTLY_CHECKED } else { verdict_word(verdict) };
+                    print_for_reader(prose(&format!("{name}: {word}: {text}\n")))?;
+                    findings.extend(finding_of(verdict, text));
                 }
             }
             Err(reason) => {
                 tell(format_args!("error: {name}: {reason}"));
-                worst = worst.max(Verdict::Mistake);
+                stop = Some(Verdict::Mistake);
             }
         }
     }
-    Ok(conclude(worst, &gaps, arguments.warnings))
+    Ok(final_verdict(&findings, stop, arguments.warnings.policy()))
+}
+
+/// Returns the finding of a check that did not hold.
+fn finding_of(verdict: Verdict, text: String) -> Option<Finding> {
+    let code = if verdict == Verdict::Undecided { Code::Inconclusive } else { Code::InvalidHistory };
+    (verdict != Verdict::Passed).then(|| Finding::new(code, text))
 }
 
 /// Judges each history, and prints a line of JSON for it: this is the process of [`CheckProcess`].
@@ -82,15 +93,14 @@ fn check_for_parent(arguments: &CheckArguments) -> Result<Verdict, ToolError> {
         let limit = arguments.limits.limit(&interruption)?;
         // To free a large history takes a second, so it stays until its verdict is out.
         let mut parts = read(&path).and_then(|bytes| parse(arguments, &path, bytes));
-        let warnings = parts.as_ref().map(|parts| parts.warnings.clone()).unwrap_or_default();
+        let gaps = parts.as_ref().map(|parts| parts.gaps.clone()).unwrap_or_default();
         let judged = match &mut parts {
             Ok(parts) => check_parts(arguments, &path, parts, &is_over)
                 .map(|all| all.into_iter().map(|one| (one.verdict, one.text)).collect()),
             Err(reason) => Err(reason.clone()),
         };
         drop(limit);
-        let line =
-            serde_json::to_string(&CheckedHistory { warnings, parts: judged }).expect("verdicts and texts are JSON");
+        let line = serde_json::to_string(&CheckedHistory { gaps, parts: judged }).expect("verdicts and texts are JSON");
         print(line + "\n")?;
     }
     Ok(Verdict::Passed)
@@ -104,7 +114,7 @@ struct HistoryParts {
     is_one_workload: bool,
     /// Whether splitbrain has recorded the history.
     is_own: bool,
-    warnings: Vec<String>,
+    gaps: Vec<Finding>,
 }
 
 /// Returns the path of the history in a directory, or the path itself if there is none.
@@ -143,7 +153,7 @@ fn parse(arguments: &CheckArguments, path: &Path, bytes: Vec<u8>) -> Result<Hist
     let text = decode(&bytes).map_err(|error| error.to_string())?;
     let model = named(&ModelName::ALL, arguments.model.as_deref());
     let workload = named(&MODELS, arguments.model.as_deref());
-    let (mut history, warnings) =
+    let (mut history, gaps) =
         SavedHistory::read_with_warnings(&text).map_err(|error| unreadable_reason(path, &text, &error))?;
     drop(bytes);
     // A record of splitbrain may contain both kinds, and requests of `lin-kv` are judged again together with the
@@ -160,7 +170,7 @@ fn parse(arguments: &CheckArguments, path: &Path, bytes: Vec<u8>) -> Result<Hist
     };
     let is_one_workload = workloads.len() == 1 && history.calls.iter().all(|call| call.on_key().is_none());
     let calls = own_calls.unwrap_or(history.calls);
-    Ok(HistoryParts { workloads, calls, is_one_workload, is_own: history.is_own, warnings })
+    Ok(HistoryParts { workloads, calls, is_one_workload, is_own: history.is_own, gaps })
 }
 
 /// Returns why a text is no history. The name `check` suggests that the subcommand takes a script.

@@ -19,7 +19,7 @@ use crate::shared::output::{print, tell};
 use crate::shared::repeat::repeat_under_line;
 use crate::shared::scratch::scratch_directory;
 use crate::shared::spawning::{processes, spawner};
-use crate::shared::verdicts::conclude;
+use crate::shared::verdicts::final_verdict;
 use crate::shared::waiting::listen;
 
 /// Compares protocols. Before the first run it checks that the script can run under each of them.
@@ -131,7 +131,7 @@ fn run_once(
     if !stderr.is_empty() {
         tell(format_args!("under {}:\n{}", system.name(), stderr.trim_end()));
     }
-    let verdict = conclude(outcome.verdict, &outcome.gaps, arguments.warnings);
+    let verdict = final_verdict(outcome.findings(), outcome.stop, arguments.warnings.policy());
     if !matches!(verdict, Verdict::Passed | Verdict::Interrupted) {
         tell(format_args!("repeat: {}", repeat_under_line(arguments, &system)));
     }

@@ -21,7 +21,7 @@ use crate::shared::output::{print, tell};
 use crate::shared::scratch::scratch_directory;
 use crate::shared::search_progress::{ProgressLine, in_words};
 use crate::shared::spawning::processes;
-use crate::shared::verdicts::conclude;
+use crate::shared::verdicts::final_verdict;
 use crate::shared::waiting::announce;
 
 /// Tests the crash points of a script.
@@ -70,7 +70,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     if let Some(advice) = report.advice() {
         tell(format_args!("notice: {advice}"));
     }
-    Ok(match conclude(report.verdict(), &report.gaps, arguments.warnings) {
+    Ok(match final_verdict(&report.findings(), None, arguments.warnings.policy()) {
         Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
         verdict => verdict,
     })

@@ -13,7 +13,7 @@ use crate::arguments::GradeArguments;
 use crate::shared::input::system_file;
 use crate::shared::output::{print_for_reader, prose, tell};
 use crate::shared::search_progress::ProgressLine;
-use crate::shared::verdicts::conclude;
+use crate::shared::verdicts::final_verdict;
 
 /// The most seeds of one script.
 const MAX_SEEDS: u64 = 1_000;
@@ -84,9 +84,10 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, ToolError> {
         tell(format_args!("error: could not grade {}; use --resume to retry", counted(ungraded, "submission")));
     }
     printed?;
-    let verdict = if ungraded > 0 { Verdict::Environment } else { Verdict::Passed };
+    let stop = (ungraded > 0).then_some(Verdict::Environment);
     // An undecided run earns no points, and lost points do not fail this command by default.
-    Ok(if arguments.warnings.deny_warnings { conclude(verdict, book.gaps(), arguments.warnings) } else { verdict })
+    let gaps = book.gaps().filter(|_| arguments.warnings.deny_warnings);
+    Ok(final_verdict(gaps, stop, arguments.warnings.policy()))
 }
 
 fn time_left(seconds: u64) -> String {

@@ -2,12 +2,14 @@
 
 mod nemesis;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;
 
 use splitbrain_console::colour::standard_error;
 use splitbrain_core::base::{NodeName, SystemError, ToolError, Verdict, limits};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::Sink;
 use splitbrain_script::Source;
 
@@ -21,16 +23,25 @@ use crate::subcommands::run::run_generated;
 pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, ToolError> {
     let MaelstromArguments { seed: first, test_count, .. } = *arguments;
     let last = first.saturating_add(test_count - 1).min(limits::GREATEST_SEED);
+    let mut findings = Vec::new();
     // The script warns of the other options that its workload does not use.
     if arguments.topology.is_some() && arguments.workload != "broadcast" {
-        tell(format_args!("warning: --topology has no effect on the {} workload", arguments.workload));
+        let text = format!("--topology has no effect on the {} workload", arguments.workload);
+        report(Finding::new(Code::OptionIgnored, text), &mut findings);
     }
+    let mut never_injected: BTreeSet<_> = arguments.nemesis.iter().copied().collect();
     for seed in first..=last {
         if first < last {
             print(format!("seed {seed}\n"))?;
         }
-        let script = script_of(arguments, seed)?;
-        let verdict = run_test(arguments, &script)?;
+        let (script, missing) = script_of(arguments, seed)?;
+        never_injected.retain(|fault| missing.contains(fault));
+        if seed == last {
+            for fault in &never_injected {
+                report(idle_nemesis(*fault), &mut findings);
+            }
+        }
+        let verdict = run_test(arguments, &script, &findings)?;
         if verdict != Verdict::Passed || seed == last {
             // The verdict is a comment, so that all lines after the heading can be saved as a script.
             print(format!("\nThe same run as a script:\n\n{script}\n# verdict: {}\n", in_words(verdict)))?;
@@ -48,10 +59,15 @@ fn in_words(verdict: Verdict) -> &'static str {
     }
 }
 
-fn run_test(arguments: &MaelstromArguments, script: &str) -> Result<Verdict, ToolError> {
+fn report(finding: Finding, findings: &mut Vec<Finding>) {
+    tell(format_args!("{}: {finding}", finding.label()));
+    findings.push(finding);
+}
+
+fn run_test(arguments: &MaelstromArguments, script: &str, findings: &[Finding]) -> Result<Verdict, ToolError> {
     let source = Source::from_bytes("this test".to_owned(), script.as_bytes().to_vec())?;
     let show_logs = |nodes: &Path| if arguments.log_stderr { print_logs(nodes) } else { Ok(()) };
-    run_generated(&arguments.run_arguments(), &source, script.as_bytes(), &show_logs)
+    run_generated(&arguments.run_arguments(), &source, script.as_bytes(), findings, &show_logs)
 }
 
 /// Prints what the nodes have written to standard error.
@@ -99,8 +115,8 @@ fn node_numbers(arguments: &MaelstromArguments) -> Result<Range<u32>, ToolError>
     Ok(first..first + count)
 }
 
-/// Returns the script for a command line of Maelstrom.
-fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, ToolError> {
+/// Returns the script for a command line of Maelstrom, and the chosen faults that do not occur in it.
+fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<(String, Vec<NemesisFault>), ToolError> {
     let numbers = node_numbers(arguments)?;
     let servers: Vec<_> = numbers.clone().map(NodeName::node).collect();
     let mut script = format!("seed {seed}\n{}\n", run_statement(&node_command(arguments)?));
@@ -114,15 +130,12 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<String, ToolEr
     script += &workload_line(arguments, servers.len());
     let (faults, missing) = nemesis(arguments, seed, &servers);
     script += &faults;
-    for fault in missing {
-        warn_of_missing_fault(fault);
-    }
     match arguments.availability.as_deref() {
         None => {}
         Some("total") => script += "require availability == 1\n",
         Some(fraction) => script += &format!("require availability >= {fraction}\n"),
     }
-    Ok(script)
+    Ok((script, missing))
 }
 
 /// Returns the shell command that starts a node.
@@ -172,10 +185,9 @@ fn workload_line(arguments: &MaelstromArguments, server_count: usize) -> String 
     line + "\n"
 }
 
-fn warn_of_missing_fault(fault: NemesisFault) {
+fn idle_nemesis(fault: NemesisFault) -> Finding {
     let nodes = if fault == NemesisFault::Partition { "more nodes and " } else { "" };
     let name = fault.name();
-    tell(format_args!(
-        "warning: with this seed, no {name} occurs within the time limit; use {nodes}a lower --nemesis-interval"
-    ));
+    let text = format!("no {name} occurs within the time limit; use {nodes}a lower --nemesis-interval");
+    Finding::new(Code::NemesisIdle, text).about(name)
 }

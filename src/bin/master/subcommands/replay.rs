@@ -6,6 +6,7 @@ use std::fmt::Display;
 
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{ToolError, Verdict, counted};
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 use splitbrain_core::trace::Ending;
 use splitbrain_core::wire::control::Revision;
 use splitbrain_orchestrator::{RecordingEnd, RecordingReplay, ReplayStop, Replayed, TraceReplay};
@@ -82,16 +83,14 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
 }
 
 fn print_undecided(name: &dyn Display, reason: &str) -> Result<Verdict, ToolError> {
-    print(prose(&format!("{name}: undecided: nothing was replayed; {reason}\n")))?;
-    Ok(Verdict::Undecided)
+    let gap = Finding::new(Code::IncompleteReplay, format!("nothing was replayed; {reason}"));
+    print(prose(&format!("{name}: {}: {gap}\n", gap.label())))?;
+    Ok(decide([&gap], None, VerdictPolicy::default()))
 }
 
 fn print_run(name: &dyn Display, run: TraceReplay) -> Result<Verdict, ToolError> {
     // The steps that a trace lacks might have differed.
-    let verdict = match run.ending {
-        Ending::End | Ending::Stopped(_) => Verdict::Passed,
-        Ending::Omitted | Ending::Missing => Verdict::Undecided,
-    };
+    let lacks_steps = matches!(run.ending, Ending::Omitted | Ending::Missing);
     let end = match run.ending {
         Ending::End => String::new(),
         Ending::Stopped(reason) => format!("\nthe run then stopped in a step that is not in the trace: {reason}"),
@@ -103,7 +102,8 @@ fn print_run(name: &dyn Display, run: TraceReplay) -> Result<Verdict, ToolError>
     let steps = counted(run.steps, "step");
     let nodes = counted(run.nodes as u64, "node");
     print(prose(&format!("{name}: replayed {steps} of {nodes} with identical output{end}\n")))?;
-    Ok(verdict)
+    let gap = lacks_steps.then(|| Finding::new(Code::IncompleteReplay, end.trim_start()));
+    Ok(decide(&gap, None, VerdictPolicy::default()))
 }
 
 fn print_recording(name: &dyn Display, recording: RecordingReplay) -> Result<Verdict, ToolError> {

@@ -13,10 +13,10 @@ use splitbrain_commands::{
     run_script,
 };
 use splitbrain_console::colour::{has_colours, run_output, standard_error, transcript_sink};
-use splitbrain_console::{prompt, redirect_output_to_terminal};
+use splitbrain_console::{PromptOutcome, prompt, redirect_output_to_terminal};
 use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted, shell_word};
-use splitbrain_core::finding::VerdictPolicy;
+use splitbrain_core::finding::{Finding, VerdictPolicy};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
 use splitbrain_orchestrator::{Interruption, RunError};
@@ -35,7 +35,7 @@ use crate::shared::output::{are_outputs_merged, tell};
 use crate::shared::repeat::{can_be_read_again, debug_line, record_line, repeat_line};
 use crate::shared::scratch::remove_at_exit;
 use crate::shared::spawning::{processes, spawner};
-use crate::shared::verdicts::{conclude, explain};
+use crate::shared::verdicts::{explain, final_verdict};
 use crate::shared::waiting::listen;
 use crate::subcommands::run::golden_files::FinishedRun;
 
@@ -71,6 +71,21 @@ struct Invocation<'a> {
     /// Set if `master test` has started the run.
     reporter: Option<&'a RunReporter>,
     resident: Option<&'a ResidentMaster>,
+    /// What was found before the run, and counts for its verdict.
+    earlier_findings: &'a [Finding],
+}
+
+impl Invocation<'_> {
+    fn policy(&self) -> VerdictPolicy {
+        VerdictPolicy { is_strict: self.arguments.strict, ..self.arguments.warnings.policy() }
+    }
+}
+
+/// What the verdict of a run follows from.
+struct RunEnd {
+    findings: Vec<Finding>,
+    /// The verdict of the error that has ended the run.
+    stop: Option<Verdict>,
 }
 
 fn run_source(
@@ -78,7 +93,7 @@ fn run_source(
     reporter: Option<&RunReporter>,
     resident: Option<&ResidentMaster>,
 ) -> Result<Verdict, ToolError> {
-    let invocation = Invocation { arguments, mode: mode(arguments.accept)?, reporter, resident };
+    let invocation = Invocation { arguments, mode: mode(arguments.accept)?, reporter, resident, earlier_findings: &[] };
     if is_standard_input(arguments.script.as_deref()) && io::stdin().is_terminal() {
         return run_prompt(invocation);
     }
@@ -101,13 +116,13 @@ fn run_prompt(invocation: Invocation<'_>) -> Result<Verdict, ToolError> {
         return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
     }
     recorded(invocation, RunSource::Prompt, None, &|recording| {
-        let (verdict, gaps) =
+        let PromptOutcome { findings, stop } =
             prompt(options(invocation, recording), recording.observers(arguments.packets)?, recording.record.script())?;
         // The cause of the exit code may have scrolled away.
-        if let Some(gap) = gaps.iter().find(|gap| gap.is_undecided()) {
+        if let Some(gap) = findings.iter().find(|gap| gap.is_undecided()) {
             tell(gap.in_script("prompt"));
         }
-        Ok(conclude(verdict, &gaps, arguments.warnings))
+        Ok(RunEnd { findings, stop })
     })
 }
 
@@ -116,9 +131,10 @@ pub fn run_generated(
     arguments: &RunArguments,
     source: &Source,
     bytes: &[u8],
+    earlier_findings: &[Finding],
     after_run: &dyn Fn(&Path) -> Result<(), SystemError>,
 ) -> Result<Verdict, ToolError> {
-    let invocation = Invocation { arguments, mode: Mode::Compare, reporter: None, resident: None };
+    let invocation = Invocation { arguments, mode: Mode::Compare, reporter: None, resident: None, earlier_findings };
     run_parsed(invocation, source, bytes, RunSource::Written, after_run)
 }
 
@@ -184,11 +200,8 @@ fn run_parsed(
         if let Some(unanswered) = &outcome.unanswered {
             tell(format_args!("{UNANSWERED}{unanswered}"));
         }
-        Ok(conclude(
-            outcome.verdict_under(VerdictPolicy { is_strict: arguments.strict, ..VerdictPolicy::default() }),
-            &outcome.gaps,
-            arguments.warnings,
-        ))
+        let findings = invocation.earlier_findings.iter().chain(outcome.findings()).cloned().collect();
+        Ok(RunEnd { findings, stop: outcome.stop })
     })
 }
 
@@ -276,9 +289,9 @@ fn recorded(
     invocation: Invocation<'_>,
     source: RunSource,
     script: Option<&Script>,
-    run: &dyn Fn(&Recording) -> Result<Verdict, SystemError>,
+    run: &dyn Fn(&Recording) -> Result<RunEnd, SystemError>,
 ) -> Result<Verdict, ToolError> {
-    let Invocation { arguments, mode, reporter, resident } = invocation;
+    let Invocation { arguments, mode, reporter, resident, .. } = invocation;
     if let Some(reporter) = reporter
         && resident.is_none()
     {
@@ -325,16 +338,20 @@ fn recorded(
     if let Some(reporter) = reporter {
         // This ends all processes of the run.
         drop((removal, orphans));
+        let result = result.map(|end| final_verdict(&end.findings, end.stop, invocation.policy()));
         return report(reporter, recording.record, result, outcome, debug_command(None));
     }
     for (check, reason) in outcome.iter().flat_map(|outcome| &outcome.omitted_checks) {
         tell(format_args!("note: `verify all` skipped `{check}`: {reason}"));
     }
-    let verdict = result.unwrap_or_else(explain);
+    let mut end = result.unwrap_or_else(|error| RunEnd { findings: Vec::new(), stop: Some(explain(error)) });
     let pass = outcome.as_ref().and_then(pass_in_words);
     let partly_shown_files = outcome.as_ref().map(|outcome| outcome.partly_shown_files.clone()).unwrap_or_default();
-    let finished = FinishedRun { arguments, system: system.as_ref(), script, verdict, snapshots };
-    let verdict = finished.conclude_snapshots(mode).unwrap_or_else(|error| verdict.max(explain(error)));
+    let finished = FinishedRun { arguments, system: system.as_ref(), script, snapshots, policy: invocation.policy() };
+    if let Err(error) = finished.conclude_snapshots(mode, &mut end) {
+        end.stop = end.stop.max(Some(explain(error)));
+    }
+    let verdict = final_verdict(&end.findings, end.stop, invocation.policy());
     // This ends all processes of the run.
     drop((removal, orphans));
     // Programs that read standard error may take any line there for a problem.
@@ -457,7 +474,7 @@ fn options(invocation: Invocation<'_>, recording: &Recording) -> RunOptions {
         form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
         snapshots: if compares_snapshots { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
         on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
-        has_golden_files: false,
+        has_golden_files: invocation.reporter.map_or(arguments.snapshots.is_some(), |it| it.request.has_golden_files),
         spawner: spawner(arguments.in_process, || {
             processes(nodes, &arguments.limits, &interruption)
                 .with_time(arguments.time)

@@ -10,6 +10,7 @@ use clap::ColorChoice;
 use splitbrain_console::terminal_width;
 use splitbrain_container::Orphans;
 use splitbrain_core::base::{ToolError, Verdict};
+use splitbrain_core::finding::VerdictPolicy;
 use splitbrain_core::trace::Sink;
 use splitbrain_golden::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter, Reporters, Review,
@@ -89,7 +90,7 @@ fn suite(arguments: &TestArguments, mode: Mode, system: Option<SystemFile>) -> S
         fails_fast: arguments.fail_fast,
         mode,
         is_reviewed: arguments.review,
-        warnings: arguments.warnings.policy(),
+        policy: VerdictPolicy { is_strict: arguments.strict, ..arguments.warnings.policy() },
         new_goldens: arguments.golden,
         step_limit_seconds: arguments.limits.step,
         run_options,

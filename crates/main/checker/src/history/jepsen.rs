@@ -114,7 +114,7 @@ impl<'t> Events<'t> {
                 }
                 Some(LogLine::Unassigned) => {
                     let text = || "this line is ignored: the event's process or type cannot be parsed".to_owned();
-                    self.pairing.warnings.add(WarningKind::Unassigned, line, text);
+                    self.pairing.warnings.add(WarningKind::Unreadable, line, text);
                 }
                 Some(LogLine::Start) | None => {}
             }
@@ -134,7 +134,7 @@ impl<'t> Events<'t> {
             Ok(fields) => fields,
             Err(_) if !content.ends_with('\n') => {
                 let text = || "this event is ignored, because the log ends in the middle of it".to_owned();
-                self.pairing.warnings.add(WarningKind::Truncated, line, text);
+                self.pairing.warnings.add(WarningKind::Unreadable, line, text);
                 return Ok(());
             }
             Err(error) => return Err(located(self.text, error)),

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use splitbrain_core::finding::{Code, Finding};
 
 use crate::history::call::{Call, Request};
 use crate::history::error::HistoryError;
@@ -59,7 +60,8 @@ pub(super) enum WarningKind {
     ChangedValue,
     Keys,
     Truncated,
-    Unassigned,
+    /// An event is left out, so the check cannot cover the whole history.
+    Unreadable,
 }
 
 /// The first warning of each kind. Further ones are only counted.
@@ -84,14 +86,15 @@ impl HistoryWarnings {
     }
 
     /// Returns the warnings in the order of their lines.
-    pub fn into_texts(self) -> Vec<String> {
-        let mut warnings: Vec<_> = self.0.into_values().collect();
+    pub fn into_findings(self) -> Vec<Finding> {
+        let mut warnings: Vec<_> = self.0.into_iter().map(|(kind, warning)| (warning, kind)).collect();
         warnings.sort();
-        let text = |Warning { line, text, more }| match more {
-            0 => format!("line {line}: {text}"),
-            _ => format!("line {line}: {text} (and {more} more like this)"),
+        let finding = |(Warning { line, text, more }, kind)| {
+            let code = if kind == WarningKind::Unreadable { Code::UnreadableEvent } else { Code::IrregularHistory };
+            let others = if more == 0 { String::new() } else { format!(" (and {more} more like this)") };
+            Finding::new(code, format!("line {line}: {text}{others}"))
         };
-        warnings.into_iter().map(text).collect()
+        warnings.into_iter().map(finding).collect()
     }
 }
 

@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use serde_json::value::RawValue;
 use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::finding::Finding;
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::WorkloadTag;
 use splitbrain_core::trace::json_error_reason;
@@ -80,13 +81,13 @@ impl SavedHistory {
     ///
     /// # Errors
     /// The text is not a history, or has no call.
-    pub fn read_with_warnings(text: &str) -> Result<(Self, Vec<String>), HistoryError> {
+    pub fn read_with_warnings(text: &str) -> Result<(Self, Vec<Finding>), HistoryError> {
         let is_own = starts_with_json_object(text.trim_start());
         let Pairing { calls, warnings, .. } = if is_own { read_own(text)? } else { read_jepsen(text)? };
         if calls.is_empty() {
             return Err(HistoryError::Empty);
         }
-        Ok((Self { calls, is_own }, warnings.into_texts()))
+        Ok((Self { calls, is_own }, warnings.into_findings()))
     }
 }
 

@@ -14,14 +14,14 @@ use crate::difference::{DiffSide, visible, visible_text};
 use crate::divergence::Section;
 use crate::evidence::LabelledCommand;
 use crate::ignore_file::IGNORE_FILE;
-use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, GoldenDifference, NO_TRANSCRIPT, UNANSWERED};
+use crate::outcome::{
+    CaseOutcome, CaseStatus, DENIED_WARNINGS, GoldenDifference, NO_TRANSCRIPT, UNANSWERED, UNREFERENCED,
+};
 use crate::suite::Summary;
 
 /// How many lines of standard error are shown, from its beginning and from its end.
 const STDERR_LINES_SHOWN: usize = 20;
 
-/// The heading of [`unreferenced_goldens`].
-pub(super) const UNREFERENCED: &str = "golden files that no script produces";
 /// The heading of [`left_out_scripts`].
 pub(super) const LEFT_OUT: &str = "not run";
 
@@ -48,7 +48,7 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
     let mut details = Vec::new();
     // Warnings may precede the failure, and the log of a server that died may name the cause.
     if let Some(cause) = cause(outcome).map(|cause| visible(&cause))
-        && messages.first().is_some_and(|first| !first.contains(&cause))
+        && messages.first().map_or(outcome.status == CaseStatus::Undecided, |first| !first.contains(&cause))
     {
         details.push(Detail::Sentence(cause));
     }
@@ -126,7 +126,10 @@ pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
         (Verdict::Interrupted, _) => format!("✗ Interrupted after {finished} of {cases}"),
         (Verdict::Passed, _) if finished == 0 => "✓ No cases to run".to_owned(),
         (Verdict::Passed, _) if skipped > 0 => format!("✓ {} of {cases} passed, {skipped} skipped", finished - skipped),
-        (Verdict::Undecided, 0) => format!("✗ {cases} skipped, so nothing was tested"),
+        (Verdict::Undecided, 0) if skipped == summary.cases && skipped > 0 => {
+            format!("✗ {cases} skipped, so nothing was tested")
+        }
+        (Verdict::Undecided, 0) => "✗ Undecided: see the warnings".to_owned(),
         (Verdict::Passed, _) => format!("✓ {cases} passed"),
         (_, 0) if summary.unreferenced.is_empty() => format!("✗ Failed: {DENIED_WARNINGS}"),
         (_, 0) => format!("✗ {}", unreferenced_count(summary)),

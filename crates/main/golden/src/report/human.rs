@@ -12,11 +12,13 @@ use crate::case::Case;
 use crate::difference::{DiffSide, visible};
 use crate::header::GoldenKind;
 use crate::message_count::in_words;
-use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, GoldenDifference, NO_TRANSCRIPT, UNANSWERED};
+use crate::outcome::{
+    CaseOutcome, CaseStatus, DENIED_WARNINGS, GoldenDifference, NO_TRANSCRIPT, UNANSWERED, UNREFERENCED,
+};
 use crate::report::Reporter;
 use crate::report::description::{
-    Detail, LEFT_OUT, UNREFERENCED, basis, commands, details, first_of, left_out_scripts, suite_warnings, totals,
-    unfinished_list, unreferenced_goldens,
+    Detail, LEFT_OUT, basis, commands, details, first_of, left_out_scripts, suite_warnings, totals, unfinished_list,
+    unreferenced_goldens,
 };
 use crate::report::folding::FailureGroups;
 use crate::suite::Summary;
@@ -134,7 +136,7 @@ impl Reporter for HumanReporter {
         let mut warnings = outcome.warnings();
         let last_warnings = std::mem::replace(&mut self.last_warnings, warnings.clone());
         if !warnings.is_empty() && warnings == last_warnings {
-            rest += &format!(", with {} as above", counted(outcome.gaps().len() as u64, "warning"));
+            rest += &format!(", with {} as above", counted(outcome.gaps.len() as u64, "warning"));
             warnings.clear();
         }
         self.case_line(style_of(*status), &word, case, &rest)?;

@@ -165,7 +165,7 @@ impl Reporter for JsonReporter {
             stderr,
             logs: &evidence.logs,
             unanswered: outcome.unanswered().map_or(0, |unanswered| unanswered.count),
-            gaps: outcome.gaps(),
+            gaps: &outcome.gaps,
             notice: notice.as_deref(),
             skipped: outcome.skipped.as_deref(),
             accept: accept.as_deref(),

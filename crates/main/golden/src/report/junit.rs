@@ -81,9 +81,7 @@ impl Reporter for JunitReporter {
             self.suite.add_test_case(test);
         }
         self.suite.add_test_cases(summary.unreferenced.iter().map(|path| unreferenced(path)));
-        if summary.has_denied_warnings() {
-            self.suite.add_test_cases(summary.gaps.iter().map(denied_warning));
-        }
+        self.suite.add_test_cases(summary.blocking_gaps().map(blocking_gap));
         self.suite.add_properties(suite_properties(summary)).set_time(summary.wall);
         write_whole(&self.path, &document(self.suite.clone(), summary.wall))
     }
@@ -106,8 +104,8 @@ fn properties(outcome: &CaseOutcome) -> Vec<Property> {
     if let Some(unanswered) = outcome.unanswered() {
         properties.push(property("unanswered", unanswered.count));
     }
-    if !outcome.gaps().is_empty() {
-        properties.push(property("gaps", outcome.gaps().len()));
+    if !outcome.gaps.is_empty() {
+        properties.push(property("gaps", outcome.gaps.len()));
     }
     if let Some(notice) = &outcome.notice {
         properties.push(property("notice", notice));
@@ -139,10 +137,11 @@ fn property(name: &'static str, value: impl Display) -> Property {
     Property::new(name, value.to_string())
 }
 
-/// Returns the failed test that stands for a warning about the whole suite.
-fn denied_warning(gap: &Finding) -> TestCase {
-    let warning = gap.to_string();
-    let mut test = TestCase::new(&warning, not_passed(NonSuccessKind::Failure, "warning", &warning));
+/// Returns the test that stands for a gap which keeps the whole suite from passing.
+fn blocking_gap(gap: &Finding) -> TestCase {
+    let message = gap.to_string();
+    let kind = if gap.is_undecided() { NonSuccessKind::Error } else { NonSuccessKind::Failure };
+    let mut test = TestCase::new(&message, not_passed(kind, gap.label(), &message));
     test.set_classname("warnings");
     test
 }

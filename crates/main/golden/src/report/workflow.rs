@@ -95,7 +95,7 @@ impl WorkflowReporter {
 
     fn add(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         let file = property(&self.checkout.path_within(&outcome.case.script).display().to_string());
-        for gap in outcome.gaps().iter().filter(|gap| !gap.is_undecided()).take(WARNINGS_SHOWN) {
+        for gap in outcome.gaps.iter().filter(|gap| !gap.is_undecided()).take(WARNINGS_SHOWN) {
             let line = gap.line.map(|line| format!(",line={line}")).unwrap_or_default();
             let warning = format!("::warning file={file}{line}::{}", data(&gap.message));
             if self.warnings.insert(warning.clone()) {
@@ -147,7 +147,8 @@ impl Reporter for WorkflowReporter {
             self.out.line(format_args!("::error title={heading}::{}", data(&first_of(cases).join("\n"))))?;
         }
         for gap in &summary.gaps {
-            self.out.line(format_args!("::warning::{}", data(&gap.message)))?;
+            let level = if gap.is_undecided() { "error" } else { "warning" };
+            self.out.line(format_args!("::{level}::{}", data(&gap.message)))?;
         }
         for path in &summary.unreferenced {
             let properties = ",title=unreferenced".to_owned();

@@ -259,6 +259,20 @@ codes! {
         LimitReached = "limit-reached",
         /// A schedule of a search, or a crash point, has failed.
         FailedSchedule = "failed-schedule",
+        /// The output differs from its golden file.
+        GoldenFileDiffers = "golden-file-differs",
+        /// Output that must be compared has no golden file.
+        GoldenFileMissing = "golden-file-missing",
+        /// No run produces the output that a golden file holds.
+        GoldenFileUnused = "golden-file-unused",
+        /// A golden file is malformed, checks nothing, or cannot hold the output.
+        GoldenFileInvalid = "golden-file-invalid",
+        /// A run with `--snapshots` has taken no snapshot.
+        NoSnapshot = "no-snapshot",
+        /// Two runs of a script differ in what its golden files compare.
+        NotDeterministic = "not-deterministic",
+        /// A history that `master check` reads violates its consistency model.
+        InvalidHistory = "invalid-history",
     }
 
     Undecided, NoEvidence, Script {
@@ -291,6 +305,16 @@ codes! {
     Undecided, NoEvidence, Host {
         /// `go test` has printed a cached result.
         CachedTest = "cached-test",
+        /// All checks of a test were skipped, and it has no golden file.
+        NothingChecked = "nothing-checked",
+        /// All tests are skipped.
+        NothingTested = "nothing-tested",
+        /// A test seems to have lost its transcript, or `--snapshots` names a directory without any.
+        TranscriptNotFound = "transcript-not-found",
+        /// `master check` could not read an event of a history.
+        UnreadableEvent = "unreadable-event",
+        /// The trace that `master replay` reads lacks some or all steps.
+        IncompleteReplay = "incomplete-replay",
         /// A schedule had no check during or after its faults.
         NothingToCheck = "nothing-to-check",
         /// The load of a search fails even without faults.
@@ -339,6 +363,8 @@ codes! {
         WritersNotHeld = "writers-not-held",
         /// No fault of a search has had an effect.
         NoFaultEffect = "no-fault-effect",
+        /// A fault that `master maelstrom test --nemesis` names has occurred in no test.
+        NemesisIdle = "nemesis-idle",
     }
 
     Undecided, StaleStall, Host {
@@ -532,14 +558,6 @@ codes! {
     Warning, NoEvidence, Host {
         /// The script has no commands.
         EmptyScript = "empty-script",
-        /// A test has neither a check nor a golden file.
-        NothingChecked = "nothing-checked",
-        /// All tests are skipped.
-        NothingTested = "nothing-tested",
-        /// No script uses a golden file.
-        GoldenFileUnused = "golden-file-unused",
-        /// A test lacks a golden file.
-        GoldenFileMissing = "golden-file-missing",
         /// The load of a search does not run during its faults.
         LoadMissesFaults = "load-misses-faults",
         /// The faults of a search have made a line of its load fail in every schedule.
@@ -550,6 +568,12 @@ codes! {
         UncheckedSchedules = "unchecked-schedules",
         /// The checks of `crashes` do not depend on the data that the server has recovered.
         RecoveryNotChecked = "recovery-not-checked",
+        /// A test has neither a check nor a golden file with output.
+        NoCheck = "no-check",
+        /// The directory of `--snapshots` has a golden file that the script does not name.
+        ForeignGoldenFile = "foreign-golden-file",
+        /// An ignore file excludes a complete test.
+        IgnoredTest = "ignored-test",
         /// A program has exited with an error code after its stop signal.
         ShutdownExitCode = "shutdown-exit-code",
         /// The main process of an image does not pass the stop signal on.
@@ -615,7 +639,7 @@ codes! {
         RestartedAfterFailure = "restarted-after-failure",
         /// A node has moved or removed files of the user, or was kept from that.
         UserFiles = "user-files",
-        /// A history that `master check` reads is irregular.
+        /// A history that `master check` reads is irregular, and was read as the message says.
         IrregularHistory = "irregular-history",
         /// The ID of an accepted failure covers several messages.
         BroadAcceptance = "broad-acceptance",

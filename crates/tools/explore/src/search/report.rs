@@ -320,10 +320,17 @@ impl SearchReport {
     /// Returns the verdict, if warnings are allowed.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
+        decide(&self.findings(), None, VerdictPolicy::default())
+    }
+
+    /// Returns the failures and the gaps of the search.
+    #[must_use]
+    pub fn findings(&self) -> Vec<Finding> {
         let failures = self.found.iter().chain(&self.found_later);
         let mut findings: Vec<_> = failures.map(|it| Finding::new(Code::FailedSchedule, &it.text)).collect();
         findings.extend(self.undecided.and_then(UndecidedSearch::finding));
-        decide(findings.iter().chain(self.gaps.iter().map(|it| &it.gap)), None, VerdictPolicy::default())
+        findings.extend(self.gaps.iter().map(|it| it.gap.clone()));
+        findings
     }
 
     /// Returns what the search rests on, if it has passed: `8 seeds, 16 checks held; load: …`.

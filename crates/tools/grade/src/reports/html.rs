@@ -114,7 +114,8 @@ fn section(place: usize, marks: &SubmissionMarks) -> String {
 fn reasons(marks: &SubmissionMarks, script: &str, failures: &[FailedRuns<'_>]) -> String {
     let reason = |runs: &FailedRuns<'_>| {
         let label = linked(&runs.label(), marks, runs.evidence);
-        format!("<dd>{label}: <span class=\"text\">{}</span></dd>\n", escaped(&runs.reason))
+        let others: String = runs.other_lines().map(|line| format!("<br>{}", escaped(&line))).collect();
+        format!("<dd>{label}: <span class=\"text\">{}{others}</span></dd>\n", escaped(&runs.reason))
     };
     format!("<dt class=\"text\">{}</dt>\n{}", escaped(script), failures.iter().map(reason).collect::<String>())
 }

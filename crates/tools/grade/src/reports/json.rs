@@ -114,7 +114,10 @@ fn gradescope_test(script: &ScriptMarks) -> Value {
     let mut lines = vec![seeds_passed(script)];
     lines.extend(service_note(script));
     lines.extend(script.warnings());
-    lines.extend(failed_runs(script).iter().map(|runs| format!("{}: {}", runs.label(), visible(&runs.reason))));
+    for runs in failed_runs(script) {
+        lines.push(format!("{}: {}", runs.label(), visible(&runs.reason)));
+        lines.extend(runs.other_lines().map(|line| visible(&line)));
+    }
     lines.extend(script.basis_line());
     json!({
         "name": visible(&script.name),

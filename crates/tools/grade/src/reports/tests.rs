@@ -14,7 +14,11 @@ use crate::marks::{Points, RunGrade, ScriptMarks};
 const HOSTILE: &str = "=1+1,\"<img src=x>\"\r\n::error::\u{1b}[2J\u{202e}##[notice];@a";
 
 fn failed(reason: &str, evidence: &str) -> RunGrade {
-    RunGrade::Failed { reason: reason.to_owned(), evidence: (!evidence.is_empty()).then(|| evidence.into()) }
+    RunGrade::Failed {
+        reason: reason.to_owned(),
+        other_reasons: Vec::new(),
+        evidence: (!evidence.is_empty()).then(|| evidence.into()),
+    }
 }
 
 /// Returns marks for three scripts and two seeds. `failures` has the script and the seed of each run that did not pass.
@@ -145,7 +149,10 @@ fn hostile_text_stays_text() {
 #[test]
 fn paths_are_encoded_for_links_and_quoted_for_shells() {
     let evidence = Some(OsStr::from_bytes(b"-a b#?/\xff").into());
-    let marks = submission("javascript:é%", &[(0, 1, RunGrade::Failed { reason: String::new(), evidence })]);
+    let marks = submission(
+        "javascript:é%",
+        &[(0, 1, RunGrade::Failed { reason: String::new(), other_reasons: Vec::new(), evidence })],
+    );
     assert!(text::report(&marks).contains(r"master $'./-a b\043\077/\377/script.txt' --seed "));
     let book = Gradebook { submissions: vec![marks] };
     assert!(html::index(&book).contains("href=\"javascript%3A%C3%A9%25/-a%20b%23%3F/%FF/run.html\""));

@@ -64,6 +64,7 @@ fn script_lines(script: &ScriptMarks) -> Vec<String> {
     lines.extend(script.warnings().map(|warning| format!("    {warning}")));
     for failure in failed_runs(script) {
         lines.push(format!("    {}: {}", failure.label(), failure.reason));
+        lines.extend(failure.other_lines().map(|line| format!("      {line}")));
         if let Some(evidence) = failure.evidence {
             lines.push(format!("      evidence: {}", evidence.display()));
             lines.push(format!("      repeat:   {}", repeat_command(evidence, failure.seeds[0])));

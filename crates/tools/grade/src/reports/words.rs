@@ -21,10 +21,16 @@ pub(super) const NO_GRADE_ADVICE: &str =
 pub(super) struct FailedRuns<'a> {
     pub(super) seeds: Vec<u64>,
     pub(super) reason: String,
+    pub(super) other_reasons: &'a [String],
     pub(super) evidence: Option<&'a Path>,
 }
 
 impl FailedRuns<'_> {
+    /// Returns a line for each failure after the first.
+    pub(super) fn other_lines(&self) -> impl Iterator<Item = String> {
+        self.other_reasons.iter().map(|reason| format!("also: {reason}"))
+    }
+
     /// Returns `seed 2` or `seeds 1, 2, 3`.
     pub(super) fn label(&self) -> String {
         let seeds: Vec<_> = self.seeds.iter().map(u64::to_string).collect();
@@ -37,14 +43,16 @@ impl FailedRuns<'_> {
 pub(super) fn failed_runs(script: &ScriptMarks) -> Vec<FailedRuns<'_>> {
     let mut failures: Vec<FailedRuns<'_>> = Vec::new();
     for (seed, grade) in &script.runs {
-        let (reason, evidence) = match grade {
+        let (reason, other_reasons, evidence) = match grade {
             RunGrade::Passed => continue,
-            RunGrade::Failed { reason, evidence } => (reason.clone(), evidence.as_deref()),
-            RunGrade::NotGraded { reason } => (machine_failure(reason), None),
+            RunGrade::Failed { reason, other_reasons, evidence } => {
+                (reason.clone(), &other_reasons[..], evidence.as_deref())
+            }
+            RunGrade::NotGraded { reason } => (machine_failure(reason), &[][..], None),
         };
         match failures.last_mut() {
             Some(last) if last.reason == reason && last.evidence == evidence => last.seeds.push(*seed),
-            _ => failures.push(FailedRuns { seeds: vec![*seed], reason, evidence }),
+            _ => failures.push(FailedRuns { seeds: vec![*seed], reason, other_reasons, evidence }),
         }
     }
     failures

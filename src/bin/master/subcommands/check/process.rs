@@ -12,6 +12,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGKILL, SIGTERM};
 use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::finding::Finding;
 use splitbrain_orchestrator::Interruption;
 use splitbrain_os::platform::platform;
 
@@ -20,8 +21,8 @@ use crate::arguments::CheckArguments;
 /// The result of checking one history.
 #[derive(Serialize, Deserialize)]
 pub struct CheckedHistory {
-    /// Warnings about lines that are ambiguous or out of order.
-    pub warnings: Vec<String>,
+    /// The findings about lines that are ambiguous, out of order or unreadable.
+    pub gaps: Vec<Finding>,
     /// The verdicts on the parts of the history with their texts, or why it is no history.
     pub parts: Result<Vec<(Verdict, String)>, String>,
 }
@@ -94,7 +95,7 @@ impl<'a> CheckProcess<'a> {
                 )));
             }
         };
-        Ok(Some(CheckedHistory { warnings: Vec::new(), parts: Ok(vec![(Verdict::Undecided, reason)]) }))
+        Ok(Some(CheckedHistory { gaps: Vec::new(), parts: Ok(vec![(Verdict::Undecided, reason)]) }))
     }
 
     /// Starts a process for the histories that were not asked for yet.

@@ -20,7 +20,7 @@ use crate::arguments::ShowArguments;
 use crate::shared::input::{Extent, open_trace, read_source};
 use crate::shared::output::tell;
 use crate::shared::spawning::{processes, spawner};
-use crate::shared::verdicts::conclude;
+use crate::shared::verdicts::final_verdict;
 use crate::subcommands::show::picture_watch::{PictureWatch, too_high};
 use crate::subcommands::show::syscalls;
 use crate::subcommands::show::view::chosen_part;
@@ -180,7 +180,7 @@ impl Viewer<'_> {
         if let Some(hash) = hash {
             tell(format_args!("trace hash: {}", hash.text()));
         }
-        let verdict = conclude(outcome.verdict, &outcome.gaps, arguments.warnings);
+        let verdict = final_verdict(outcome.findings(), outcome.stop, arguments.warnings.policy());
         Ok(TracedRun { trace: trace.to_owned(), verdict, gaps: outcome.gaps, syscall_logs })
     }
 
