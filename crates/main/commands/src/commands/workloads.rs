@@ -245,7 +245,10 @@ fn introduce(experiment: &mut Experiment, servers: &[NodeName], introduction: &J
     for &server in servers {
         if ask(experiment, server, introduction)?.is_none() {
             let what = introduction["type"].as_str().unwrap_or_default();
-            experiment.warn(&RunWarning::NoResponse(server, what.to_owned()))?;
+            let finding = experiment.describe(|| RunWarning::NoResponse(server, what.to_owned()).finding());
+            // A dead or paused server gets the request when it runs again.
+            let is_down = !experiment.cluster.is_running(server);
+            experiment.report(finding.excused_if(is_down))?;
         }
     }
     Ok(())
