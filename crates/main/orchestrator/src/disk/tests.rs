@@ -228,7 +228,7 @@ fn torn_fault_without_unsynced_data_warns_and_clears() {
     let mut bench = Bench::new();
     bench.set_fault(DiskFault::Torn).append("log", 8).sync("log");
     let unused = bench.die(Death::Crashed).unused_fault;
-    let text = "`torn` did nothing: everything was synced when the power failed".to_owned();
+    let text = "all-synced torn".to_owned();
     assert_eq!(unused.map(|unused| (unused.line, unused.finding().signature())), Some((LINE, text)));
     assert_eq!(bench.disk.unused_faults(), []);
     bench.append("log", 8);
@@ -251,20 +251,14 @@ fn flip_inverts_one_bit_and_second_flip_restores_it() {
     bench.directory.with(|files| assert_eq!(files["log"], [7, 6, 7]));
     bench.set_fault(DiskFault::Flip { offset: 1 });
     bench.directory.with(|files| assert_eq!(files["log"], [7, 7, 7]));
-    assert_eq!(
-        bench.unused_after(DiskFault::Flip { offset: 3 }),
-        ["`flip` did nothing: the file `log` has no byte there"]
-    );
+    assert_eq!(bench.unused_after(DiskFault::Flip { offset: 3 }), ["no-such-byte flip"]);
 }
 
 #[test]
 fn flip_beyond_actual_length_has_no_effect() {
     let mut bench = Bench::new();
     bench.disk.apply(&DiskOutput::Append { file: name("log"), length: 5 }).unwrap();
-    assert_eq!(
-        bench.unused_after(DiskFault::Flip { offset: 1 }),
-        ["`flip` did nothing: the file `log` has no byte there"]
-    );
+    assert_eq!(bench.unused_after(DiskFault::Flip { offset: 1 }), ["no-such-byte flip"]);
 }
 
 #[test]
@@ -274,7 +268,7 @@ fn wipe_removes_all_files() {
     bench.die(Death::Killed);
     bench.set_fault(DiskFault::Wipe);
     assert_eq!(bench.lengths(), []);
-    assert_eq!(bench.unused_after(DiskFault::Wipe), ["`wipe` did nothing: there was nothing on the disk"]);
+    assert_eq!(bench.unused_after(DiskFault::Wipe), ["empty-disk wipe"]);
     bench.append("log", 2).sync("log");
     assert_eq!(bench.left_by(Death::Crashed), (log(2), no_losses()));
 }
@@ -344,10 +338,10 @@ fn unused_fault_is_reported_when_cleared_or_replaced_and_at_end() {
     let slow = DiskFault::Slow { by: Span::milliseconds(5) };
     let mut bench = Bench::new();
     for (fault, text) in [
-        (DiskFault::Lie, "`lie` did nothing: no sync was left undone"),
-        (DiskFault::Torn, "`torn` did nothing: the power did not fail"),
-        (DiskFault::Full, "`full` did nothing: the server did not end by it"),
-        (slow, "`slow` did nothing: no sync was slowed down"),
+        (DiskFault::Lie, "no-sync-skipped lie"),
+        (DiskFault::Torn, "no-power-failure torn"),
+        (DiskFault::Full, "no-exit-on-full-disk full"),
+        (slow, "no-sync-delayed slow"),
     ] {
         bench.set_fault(fault);
         let told = bench.disk.unused_faults();
@@ -358,7 +352,7 @@ fn unused_fault_is_reported_when_cleared_or_replaced_and_at_end() {
         assert_eq!(bench.disk.set_fault(fault, 8).unwrap(), told, "another one takes its place");
         assert_eq!(bench.unused_after(DiskFault::Heal), [text]);
         assert_eq!(bench.disk.unused_faults(), []);
-        assert_eq!(bench.unused_after(DiskFault::Heal), ["`heal` did nothing: the disk has no fault that it lifts"]);
+        assert_eq!(bench.unused_after(DiskFault::Heal), ["no-disk-fault heal"]);
     }
 }
 
@@ -375,7 +369,7 @@ fn effective_fault_is_not_reported() {
 fn redundant_sync_is_no_effect_of_lie() {
     let mut bench = Bench::new();
     bench.append("log", 2).sync("log").set_fault(DiskFault::Lie).sync("log");
-    assert_eq!(bench.unused_after(DiskFault::Heal), ["`lie` did nothing: no sync was left undone"]);
+    assert_eq!(bench.unused_after(DiskFault::Heal), ["no-sync-skipped lie"]);
 }
 
 #[test]

@@ -202,7 +202,7 @@ fn partition_lasts_until_heal_and_cuts_new_nodes() {
     let second = bench.order("partition", "partition 1 2 | 3");
     bench.proxy.begin_partition(second, |_| false);
     assert_eq!(bench.proxy.partition, Some(second));
-    assert_eq!(bench.idle(), ["`partition` did nothing: no message came to it while it was in force"]);
+    assert_eq!(bench.idle(), ["no-message partition"]);
     assert!(bench.proxy.cut(AB, second, CutLayer::Partition, 0));
     assert_eq!(bench.fates(&["write"]), "c");
     bench.proxy.heal();
@@ -431,7 +431,7 @@ fn each_fault_counts_its_effects() {
         bench.put(AB, all(), fault);
         bench.put(BA, all(), fault);
         let name = name_of(fault);
-        let text = format!("`{name}` did nothing: no message came to it while it was in force");
+        let text = format!("no-message {name}");
         let idle = |bench: &Bench| {
             bench.proxy.registry.unused_so_far().into_iter().map(|idle| idle.finding().signature()).collect::<Vec<_>>()
         };
@@ -451,13 +451,7 @@ fn fault_that_spares_all_messages_is_reported() {
     bench.fates(&["write", "read", "write", "write"]);
     bench.put(AB, of("accept"), DROP);
     bench.proxy.heal();
-    assert_eq!(
-        bench.idle(),
-        [
-            "`drop` did nothing: no accept message came to it while it was in force",
-            "`loss` did nothing: it took none of the 3 write messages that came to it",
-        ]
-    );
+    assert_eq!(bench.idle(), ["type-never-sent drop accept", "messages-spared loss",]);
 }
 
 #[test]
