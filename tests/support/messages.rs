@@ -89,7 +89,7 @@ impl Message {
     }
 }
 
-/// Transcripts are frozen, so an edit of `messages.txt` must not be able to accept a change in one.
+/// Users keep transcripts, so an edit of `messages.txt` must not be able to accept a change in one.
 fn is_transcript(line: &str) -> bool {
     static START: LazyLock<Regex> = LazyLock::new(|| Regex::new(r"^([0-9]+\.[0-9]{6}| {9,}[|~=!]) ").unwrap());
     START.is_match(line)

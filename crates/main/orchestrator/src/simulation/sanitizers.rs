@@ -1,7 +1,7 @@
 //! Collects the reports of sanitizers from the logs of nodes and the output of commands.
 //!
-//! A report in the log of a server fails the run. Another failure may show its head first, since it is the likely cause,
-//! and the report then gets no failure of its own. One from a command, a client or a dependency is a note.
+//! A report in the log of a server fails the run. Another failure may show its head first, since it is the likely
+//! cause, and the report then gets no failure of its own. One from a command, a client or a dependency is a note.
 //!
 //! Deliberately missing: reports that go elsewhere, because of `log_path` or a redirection. Nor does a log say who has
 //! written to it, so an adapter and what a command leaves in the background count as the server.
