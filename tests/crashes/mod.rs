@@ -89,6 +89,7 @@ fn seeds_calls_and_shards_select_points_and_numbered_files_form_one_group() {
         calls(&["--seeds", "4..5", "--calls", "1..3", "--shard", "2/2"]),
         json!([{"seed": 4, "ranges": [[2, 2]]}, {"seed": 5, "ranges": [[1, 1], [3, 3]]}])
     );
+    let project = project_with(&format!("seed 9\n{START}{load}{ENDING}"));
     assert_says(&run_crashes(&project, &["--calls", "5..9"]), 5, "those of seed 9 are 1..4");
     assert_says(&run_crashes(&project, &["--shard", "5/5"]), 5, "shard 5/5 has no crash point");
 }

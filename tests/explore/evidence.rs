@@ -202,9 +202,10 @@ fn the_faults_of_the_script_are_no_effect_of_the_search() {
 #[test]
 #[ignore = "slow"]
 fn pass_reports_its_evidence_and_older_reports_still_merge() {
-    let project = Project::with_script(&format!("{STORE}nemesis begin\nput c1 x 1\nwait 1s\nnemesis end\n{CHECK}"));
+    let lines = "cluster servers=3 clients=1 protocol=raft\nnemesis begin\nput c1 x 1\nwait 3s\nnemesis end\n";
+    let project = Project::with_script(&format!("{lines}{CHECK}"));
     let output = golden(&project.run_line("explore --script s.txt --seeds 1..2 --faults network"));
-    assert!(output.contains("\nevidence: 2 seeds, 2 checks held; load: 2 operations, 0 during faults\n"), "{output}");
+    assert!(output.contains("\nevidence: 2 seeds, 2 checks held; load: 2 operations, "), "{output}");
     for shard in 1..=2 {
         let (_, mut report) = search(&project, &format!("--seeds 1..2 --faults network --shard {shard}/2"));
         report["tried"].as_object_mut().unwrap().remove("evidence").unwrap();

@@ -42,7 +42,7 @@ fn finding(project: &Project, (bug, fix): (&str, &str)) -> String {
 fn a_missing_sync_is_found_only_with_power() {
     let project = project_with_store("never-syncs");
     let notice = "notice: faults not tried: power loss and slow disks; to include them, use `--faults all,power`";
-    let default = explore(&project, "--seeds 1", 0);
+    let default = explore(&project, "--seeds 1..2", 0);
     assert!(default.split_once("stderr:").is_some_and(|(_, stderr)| stderr.contains(notice)), "{default}");
     assert!(!explore(&project, "--faults power --seeds 1..5", 1).contains("not tried"));
     let script = finding(&project, ("never-syncs", "syncs"));

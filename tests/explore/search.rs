@@ -453,7 +453,8 @@ fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() 
         Run::start(&[&search, more].concat(), "").end()
     };
     let spared = explore(&["--faults", "network", "--seeds", "1..2"]);
-    assert_eq!(spared.status.code(), Some(0), "{}", golden(&spared));
+    // One server has no links to disturb.
+    assert!(spared.status.code() == Some(5) && golden(&spared).contains("found: 0"), "{}", golden(&spared));
     let found = explore(&["--seeds", "7"]);
     assert!(
         found.status.code() == Some(1) && golden(&found).contains("its state, use `--faults network`"),

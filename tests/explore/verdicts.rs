@@ -24,6 +24,26 @@ fn a_stale_read_fails_a_search_without_verify() {
     master(&project, field(&report, "saved: "), 1);
 }
 
+#[needs(ptrace)]
+#[test]
+fn a_crashed_worker_and_the_report_of_a_sanitizer_fail_a_search() {
+    let crash = "sh -c 'kill -SEGV $$'";
+    let report = "echo 'a.c:1:2: runtime error: signed integer overflow' >&2";
+    for (bug, words) in [(crash, "SIGSEGV"), (report, "signed integer overflow")] {
+        for (condition, is_broken_without_faults) in [("test -e $1/started", false), ("true", true)] {
+            let script = "run \"sh server.sh {data}\" network=ip\ncluster servers=1\nnemesis for 3s\nexpect alive s1\n";
+            let server = |bug: &str| format!("if {condition}; then {bug}; fi\ntouch $1/started\nexec sleep infinity\n");
+            let project = Project::with_files(&[("s.txt", script), ("server.sh", &*server(bug))]);
+            let output = master(&project, &format!("{EXPLORE} --seeds 1..9 --jobs 1"), 1);
+            assert_says(&output, words);
+            assert_eq!(output.contains("fails without any fault"), is_broken_without_faults, "{output}");
+            master(&project, field(&output, "saved: "), 1);
+            project.write("server.sh", server("true"));
+            master(&project, field(&output, "saved: "), 0);
+        }
+    }
+}
+
 #[test]
 fn a_line_that_misses_only_because_of_the_faults_leaves_a_search_decided() {
     let script =

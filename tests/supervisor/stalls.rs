@@ -45,7 +45,7 @@ fn find_overdraft(directory: &Project, first_seed: usize) -> String {
     assert!(output.starts_with("exit code: 1"), "{output}");
     let saved = fs::read_dir(directory.join("scripts/found")).unwrap().next().unwrap().unwrap().path();
     let script = fs::read_to_string(&saved).unwrap();
-    let stalls = script.lines().filter(|line| line.starts_with("stall s1 for ")).count();
+    let stalls = script.lines().filter(|line| line.starts_with("may stall s1 for ")).count();
     assert!(script.contains(" threads=scripted\n") && (1..=3).contains(&stalls), "{script}");
     script
 }

@@ -42,6 +42,8 @@ pub enum FailureCause {
     Outage,
     /// A program with a network has exited unexpectedly. Its node stays up, and the run continued.
     Exit,
+    /// A process of a server has crashed, or a sanitizer has reported a bug in it.
+    Crash,
     /// A server has not become ready.
     NotReady {
         /// The line that waited for it, from 1.
@@ -112,6 +114,9 @@ impl ScheduleFailure {
     #[must_use]
     pub fn symptom_id(&self) -> String {
         let FailureIdentity { line, service, end, messages } = &self.details.identity;
+        // Of the words about the end of a program, only its exit code or its signal count.
+        let is_status = |word: &&str| word.starts_with("SIG") || word.contains(|it: char| it.is_ascii_digit());
+        let end = &end.split(|it: char| !it.is_alphanumeric()).filter(is_status).collect();
         let parts: Vec<_> = [&self.kind, line, service, end, &self.details.particulars]
             .into_iter()
             .chain(messages)
@@ -140,6 +145,7 @@ impl ScheduleFailure {
     /// Classifies a failed check. Its text begins with a headline, if the recorder has one.
     fn of_check(failed: &ScriptFailure, recorder: Option<&HeadlineRecorder>) -> Self {
         let cause = match failed.program {
+            _ if matches!(failed.finding.code, Code::ProgramCrashed | Code::SanitizerReport) => FailureCause::Crash,
             Some(ProgramFailure::Exited) => FailureCause::Exit,
             Some(ProgramFailure::NotReady) => FailureCause::NotReady { line: failed.finding.line.unwrap_or_default() },
             None if failed.check == "probe" => FailureCause::Outage,
@@ -246,6 +252,18 @@ mod tests {
     fn no_id_depends_on_the_words_of_a_message() {
         let ids = |message| (failure(message).kind, failure(message).id(), failure(message).exact_id());
         assert_eq!(ids("expected 1, found 2"), ids("2 was read instead of 1"));
+    }
+
+    #[test]
+    fn an_id_covers_the_status_of_an_exit_but_not_its_words() {
+        let id = |end: &str| {
+            let mut exit = failure("");
+            exit.details.identity.end = end.to_owned();
+            exit.id()
+        };
+        assert_eq!(id("exit status 1"), id("code 1"));
+        assert_ne!(id("exit status 1"), id("exit status 2"));
+        assert_ne!(id("killed by SIGKILL"), id("killed by SIGTERM"));
     }
 
     #[test]

@@ -115,7 +115,7 @@ impl SearchGap {
     /// warning without a command may be about several things.
     fn key(&self) -> impl Ord + use<'_> {
         let Self { gap, command, .. } = self;
-        let code = command.is_none().then_some(gap.code);
+        let code = (command.is_none() || gap.severity == Severity::Warning).then_some(gap.code);
         let needs_words = command.is_none() && gap.severity == Severity::Warning;
         let words = needs_words.then(|| gap.message.replace(|it: char| it.is_ascii_digit(), ""));
         (Reverse(gap.severity), gap.kind, can_follow_from_faults(gap), command, code, words)

@@ -331,8 +331,11 @@ impl Campaign<'_> {
         }
     }
 
-    /// Returns an error if a program has failed at its start, and does so again.
+    /// Returns an error if a program has failed at its start, and does so again. A crash is a bug at any time.
     fn check_startup(&self, found: &Counterexample, schedule: &ProgramSchedule) -> Result<(), SearchError> {
+        if found.failure.cause == FailureCause::Crash {
+            return Ok(());
+        }
         // The exit of a program that uses TCP may be noticed only after the next command has begun.
         if schedule.ends_at_start(&found.plan) || found.failure.cause == FailureCause::Exit {
             let runner = self.program_runner()?;
