@@ -162,7 +162,10 @@ fn a_check_fails_schedules_only_while_it_is_switched_on() {
     // Progress does not bring back the demand that servers agree.
     let script = "cluster servers=2 clients=1\nput c1 x 1\nverify all\n";
     assert_eq!(open.clone().with_consensus().run(script).verdict, Verdict::Failed);
-    open.with_consensus().without_checks(&[Converged]).run(script).assert_passed();
+    open.with_consensus()
+        .without_checks(&[Converged, ScheduleCheck::Durable, Linearizable])
+        .run(script)
+        .assert_passed();
     assert!(silent.run(script).printed.contains("progress: holds"));
     assert!(!silent.without_checks(&[Progress]).run(script).printed.contains("progress"));
 }
