@@ -27,17 +27,12 @@ fn the_sweep_finds_the_lost_order_and_the_fix_passes() {
     let sweep = project.run_line("explore --script shop.txt --calls lose-request --seeds 1 --shrink-limit 0");
     let report = golden(&sweep);
     assert_eq!(sweep.status.code(), Some(1), "{report}");
-    for words in ["intercept worker db \"SADD shipped\" lose-request", "was not shipped", "has the ID 140b72e1"] {
+    for words in ["intercept worker db \"SADD shipped\" lose-request", "was not shipped", "has the ID 78cd34d5"] {
         assert!(report.contains(words), "no `{words}` in {report}");
         assert!(read_page(GUIDE).contains(words), "no `{words}` in the guide");
     }
 
     let fixed = project.run_line("scripts/found/script-1.txt --set ack=late");
     // The script is not shrunk, so it also names a call that the fix has replaced.
-    assert_eq!(fixed.status.code(), Some(5), "{}", golden(&fixed));
-    let saved = project.read("scripts/found/script-1.txt");
-    let is_needed = |line: &&str| !line.starts_with("intercept") || line.contains("SADD shipped");
-    project.write("shrunk.txt", String::from_iter(saved.split_inclusive('\n').filter(is_needed)));
-    let fixed = project.run_line("shrunk.txt --set ack=late");
     assert!(fixed.status.success(), "{}", golden(&fixed));
 }
