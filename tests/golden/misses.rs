@@ -3,7 +3,6 @@
 use serde_json::Value;
 use test_needs::needs;
 
-use crate::support::binary::golden;
 use crate::support::project::Project;
 
 /// The last line misses, and no check follows it.
@@ -20,8 +19,11 @@ fn assert_repeats(project: &Project, options: &[&str], status: &str, code: i32) 
     let case = first_case(project, options);
     assert_eq!(case["status"], status, "{case}");
     let words: Vec<_> = case["repeat"].as_str().unwrap().split(' ').skip(1).collect();
-    let repeated = project.master(&words).output().unwrap();
-    assert_eq!(repeated.status.code(), Some(code), "{case}\n{}", golden(&repeated));
+    let repeated = match &words[..] {
+        ["test", options @ ..] => Some(project.test(options).code),
+        _ => project.run(&words, "").status.code(),
+    };
+    assert_eq!(repeated, Some(code), "{case}");
 }
 
 #[test]
