@@ -518,6 +518,18 @@ fn only_the_arch_modules_name_an_architecture_or_a_register() {
     assert!(has_word("script.rip;", "rip") && !has_word("strip ripe", "rip"));
 }
 
+/// Every command gets the `Experiment`, so a field of it is a note from any command to any other.
+#[test]
+fn the_experiment_has_few_fields_and_all_are_private() {
+    const MAX_FIELDS: usize = 19;
+    let code = without_comments(&read("crates/main/commands/src/state.rs"));
+    let (_, rest) = code.split_once("pub struct Experiment {").expect("the struct is there");
+    let lines = rest.lines().map(str::trim).take_while(|line| *line != "}");
+    let fields: Vec<_> = lines.filter(|line| !line.is_empty()).collect();
+    assert!((1..=MAX_FIELDS).contains(&fields.len()), "give the new fact to the part that owns it: {fields:#?}");
+    assert!(!fields.iter().any(|field| field.starts_with("pub")), "{fields:#?}");
+}
+
 #[test]
 fn no_module_allows_dead_code() {
     let is_blanket = |file: &&SourceFile| {

@@ -176,7 +176,7 @@ fn a_grade_and_a_search_fail_on_a_forbidden_response_that_the_script_does_not_ch
     let project = Project::with_files(&[("hw/s.txt", script), ("eve/copier.py", program), ("copier.py", program)]);
     let grade = master(&project, "grade --box off --scripts hw --out out eve");
     assert_says(&grade, 0, "s 0/1: not linearizable");
-    assert!(project.read("out/eve/report.txt").contains("the `linearizable` check found a violation"));
+    assert!(project.read("out/eve/report.txt").contains("not linearizable"));
     let search = master(&project, "explore --script hw/s.txt --seeds 1..2");
     assert_says(&search, 1, "linearizable");
 }

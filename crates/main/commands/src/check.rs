@@ -10,6 +10,7 @@ use splitbrain_orchestrator::NodeSpec;
 use splitbrain_protocols::{Consistency, PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Diagnostic, DiagnosticReport, Phase, Role, Source, nearest_choice};
+use splitbrain_system::{DEFAULT_SEED, Settings};
 
 use crate::command::{LeaderUse, Script, Statement};
 use crate::commands::TABLE;
@@ -19,7 +20,6 @@ use crate::commands::fault_periods::check_fault_periods;
 use crate::commands::stalls::{check_stalled_node, check_stalls};
 use crate::request_check::RequestCheck;
 use crate::service_check::{check_listed_services, check_roles, check_service, named_services};
-use crate::state::{DEFAULT_SEED, Settings};
 
 /// Parses a script, and gives its statements to `check`.
 ///

@@ -7,6 +7,9 @@
 
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::finding::{Code, Finding, GapKind};
+use splitbrain_system::{
+    DumpKind, Inspected, States, blocks, differing_blocks, differing_keys, first_lines, group_equal, names, quoted,
+};
 
 use splitbrain_core::store::Value;
 use splitbrain_core::trace::Death;
@@ -15,12 +18,9 @@ use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_protocols::replicated::ReportedStatus;
 use splitbrain_script::{Claim, NumberCondition, PrintedPart, TextCondition, without_punctuation};
 
-use crate::differences::{blocks, differing_blocks, differing_keys};
 use crate::explanation::FailureSubject;
-use crate::inspection::{Inspected, first_lines, group_equal, inspect, inspect_all, names, quoted};
 use crate::printed_state::{printed_leader, printed_lines};
 use crate::state::{Experiment, NamedOperation};
-use crate::system::{StateView, States, read_chain_lengths, read_chains, read_one, read_sorted_stores, read_stores};
 use splitbrain_orchestrator::RunError;
 
 /// What a claim has found if one of its roles matches nobody.
@@ -116,7 +116,7 @@ pub fn check_claim(
         Claim::Store { key, wanted, .. } => check_each(servers, |server| check_value(experiment, server, key, wanted)),
         Claim::Printed(PrintedPart::Leader, _, wanted) => {
             let leader = printed_leader(experiment);
-            let result = match experiment.cluster.leader() {
+            let result = match experiment.cluster().leader() {
                 Some(_) => CheckResult::of_text(wanted, &leader, format!("the leader `{leader}`")),
                 None => CheckResult::unknown("no leader"),
             };
@@ -135,35 +135,33 @@ pub fn check_claim(
             _ => Ok(CheckResult::unknown(NO_SERVER)),
         },
         Claim::StoresEqual(_) => {
-            let stores = read_sorted_stores(experiment, &servers_of(experiment, named))?;
-            warn_of_empty_dumps(experiment, &stores, StateView::Store)?;
-            Ok(experiment.settings.services.describe(|| check_equal(stores, "store", differing_keys, "key")))
+            let servers = servers_of(experiment, named);
+            let stores = experiment.client().read_sorted_stores(&servers)?;
+            warn_of_empty_dumps(experiment, &stores, DumpKind::Store)?;
+            Ok(experiment.settings().services.describe(|| check_equal(stores, "store", differing_keys, "key")))
         }
         Claim::ChainsEqual(_) => {
-            let chains = read_chains(experiment, &servers_of(experiment, named))?;
-            warn_of_empty_dumps(experiment, &chains, StateView::Chain)?;
-            Ok(experiment.settings.services.describe(|| check_equal(chains, "chain", differing_blocks, "line")))
+            let servers = servers_of(experiment, named);
+            let chains = experiment.client().read_chains(&servers)?;
+            warn_of_empty_dumps(experiment, &chains, DumpKind::Chain)?;
+            Ok(experiment.settings().services.describe(|| check_equal(chains, "chain", differing_blocks, "line")))
         }
     }
 }
 
 /// Warns if all dumps are equal only because they show nothing, as those of a wrong command do.
-fn warn_of_empty_dumps<T>(
-    experiment: &mut Experiment,
-    dumps: &States<Vec<T>>,
-    view: StateView,
-) -> Result<(), RunError> {
+fn warn_of_empty_dumps<T>(experiment: &mut Experiment, dumps: &States<Vec<T>>, view: DumpKind) -> Result<(), RunError> {
     let is_empty = |dump: &Inspected<Vec<T>>| matches!(dump, Inspected::Shown(entries) if entries.is_empty());
-    if !experiment.settings.is_sampled() || dumps.is_empty() || !dumps.iter().all(|(_, dump)| is_empty(dump)) {
+    if !experiment.settings().is_sampled() || dumps.is_empty() || !dumps.iter().all(|(_, dump)| is_empty(dump)) {
         return Ok(());
     }
     // With an acknowledged write, a further one can test the dumps.
-    if experiment.has_acknowledged_write() || experiment.dumps.has_had_entry(view) {
+    if experiment.system().has_acknowledged_write() || experiment.system().dumps().has_had_entry(view) {
         return Ok(());
     }
     let part = view.word();
     let message = format!("every server has shown an empty {part}; write first, or correct how the {part} is read");
-    let code = if experiment.has_other_writers { Code::DumpLacksWrites } else { Code::EmptyDumps };
+    let code = if experiment.system().has_other_writers() { Code::DumpLacksWrites } else { Code::EmptyDumps };
     experiment.report(Finding::new(code, message))
 }
 
@@ -181,7 +179,7 @@ pub fn claim_holds(
         _ => return Ok(check_claim(experiment, claim, named)?.holds),
     };
     let servers = servers_of(experiment, named);
-    let summaries = inspect_all(experiment, &servers, |cluster, server| cluster.summarize(server, part))?;
+    let summaries = experiment.system_mut().inspect_all(&servers, |cluster, server| cluster.summarize(server, part))?;
     let summaries: Result<Vec<_>, _> = summaries.into_iter().map(|(_, summary)| summary.shown()).collect();
     match summaries.as_deref() {
         Ok([first, others @ ..]) => Ok(Some(others.iter().all(|other| other == first))),
@@ -195,8 +193,8 @@ pub fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<No
     if let Some(named) = named {
         return named.to_vec();
     }
-    let mut servers = experiment.replicas();
-    servers.retain(|server| experiment.cluster.is_running(*server) && experiment.cluster.runs_program(*server));
+    let mut servers = experiment.system().replicas();
+    servers.retain(|server| experiment.cluster().is_running(*server) && experiment.cluster().runs_program(*server));
     servers
 }
 
@@ -204,9 +202,9 @@ pub fn servers_of(experiment: &Experiment, named: Option<&[NodeName]>) -> Vec<No
 /// the state of servers changes its result. Returns `None` if a server reports no digest, because its store may then
 /// change unnoticed.
 pub fn visible_state(experiment: &Experiment) -> Option<impl PartialEq + use<>> {
-    let cluster = &experiment.cluster;
+    let cluster = experiment.cluster();
     let mut states = Vec::new();
-    for &server in &experiment.servers {
+    for &server in experiment.system().joined_servers() {
         let is_alive = cluster.is_alive(server);
         let is_paused = cluster.is_paused(server);
         let digest = cluster.digest(server);
@@ -221,10 +219,14 @@ pub fn visible_state(experiment: &Experiment) -> Option<impl PartialEq + use<>> 
 
 /// Returns whether the master would know of a leader. Programs for Maelstrom have no way to report one.
 fn can_see_roles(experiment: &Experiment) -> bool {
-    let mut servers = experiment.servers.iter();
-    experiment.settings.polls_leader()
-        || !servers.any(|server| experiment.cluster.runs_foreign_program(*server))
-        || experiment.servers.iter().any(|server| experiment.cluster.reported_status(*server).role.is_some())
+    let mut servers = experiment.system().joined_servers().iter();
+    experiment.settings().polls_leader()
+        || !servers.any(|server| experiment.cluster().runs_foreign_program(*server))
+        || experiment
+            .system()
+            .joined_servers()
+            .iter()
+            .any(|server| experiment.cluster().reported_status(*server).role.is_some())
 }
 
 /// Checks a claim about each of some servers. If it holds for only some, neither it nor its negation passes.
@@ -252,7 +254,7 @@ fn check_each(
 }
 
 fn check_alive(experiment: &Experiment, server: NodeName) -> CheckResult {
-    let is_alive = experiment.cluster.runs_program(server);
+    let is_alive = experiment.cluster().runs_program(server);
     let state = if is_alive { "alive".to_owned() } else { describe_death(experiment, server) };
     CheckResult::new(is_alive, experiment.render(format_args!("{server} is {state}")))
 }
@@ -264,7 +266,7 @@ fn check_value(
     key: &str,
     wanted: &TextCondition,
 ) -> Result<CheckResult, RunError> {
-    let store = match read_one(experiment, server, read_stores)?.shown() {
+    let store = match experiment.client().read_store(server)?.shown() {
         Ok(store) => store,
         Err(why) => return Ok(CheckResult::unknown(experiment.render(format_args!("{server} {why}")))),
     };
@@ -299,7 +301,7 @@ fn check_printed(
     part: PrintedPart,
     wanted: &TextCondition,
 ) -> Result<CheckResult, RunError> {
-    if part == PrintedPart::Role && experiment.unknown_roles.contains(&server) {
+    if part == PrintedPart::Role && experiment.roles().unknown.contains(&server) {
         return Ok(CheckResult::unknown(experiment.render(format_args!("{server} did not say its role"))));
     }
     let lines = printed_lines(experiment, part, server)?;
@@ -326,20 +328,20 @@ fn check_length(
     server: NodeName,
     wanted: NumberCondition,
 ) -> Result<CheckResult, RunError> {
-    Ok(match read_one(experiment, server, read_chain_lengths)?.shown() {
+    Ok(match experiment.client().read_chain_length(server)?.shown() {
         Ok(length) => CheckResult::new(wanted.fits(length), format!("{server} has {}", counted(length, "block"))),
         Err(why) => CheckResult::unknown(experiment.render(format_args!("{server} {why}"))),
     })
 }
 
 fn check_leader_count(experiment: &Experiment, wanted: NumberCondition) -> CheckResult {
-    let leads = |server: &&NodeName| experiment.cluster.reported_status(**server).role == Some(ServerRole::Leader);
-    let found = experiment.servers.iter().filter(leads).count() as u64;
+    let leads = |server: &&NodeName| experiment.cluster().reported_status(**server).role == Some(ServerRole::Leader);
+    let found = experiment.system().joined_servers().iter().filter(leads).count() as u64;
     CheckResult::new(wanted.fits(found), counted(found, "leader")).with_state(reported_roles(experiment), "server")
 }
 
 fn check_leader(experiment: &Experiment, is_wanted: impl Fn(NodeName) -> bool) -> CheckResult {
-    let leader = experiment.cluster.leader();
+    let leader = experiment.cluster().leader();
     let found = match leader {
         Some(leader) => experiment.render(format_args!("that the leader is {leader}")),
         None => "no leader".to_owned(),
@@ -348,7 +350,7 @@ fn check_leader(experiment: &Experiment, is_wanted: impl Fn(NodeName) -> bool) -
 }
 
 fn check_term(experiment: &mut Experiment, server: NodeName, wanted: NumberCondition) -> Result<CheckResult, RunError> {
-    let term = inspect(experiment, server, |cluster, server| Ok(cluster.reported_status(server).term))?;
+    let term = experiment.system_mut().inspect(server, |cluster, server| Ok(cluster.reported_status(server).term))?;
     let server = experiment.render(server);
     if matches!(term, Inspected::NotShown) {
         return Ok(CheckResult::unknown(format!("{server} reports no term")));
@@ -360,11 +362,11 @@ fn check_term(experiment: &mut Experiment, server: NodeName, wanted: NumberCondi
 }
 
 fn check_leader_term(experiment: &Experiment, wanted: NumberCondition) -> CheckResult {
-    let result = match experiment.cluster.leader() {
+    let result = match experiment.cluster().leader() {
         None => CheckResult::unknown("no leader"),
         Some(leader) => {
             let found = experiment.render(format_args!("that the leader, {leader},"));
-            match experiment.cluster.reported_status(leader).term {
+            match experiment.cluster().reported_status(leader).term {
                 Some(term) => CheckResult::new(wanted.fits(term), format!("{found} has term {term}")),
                 None => CheckResult::unknown(format!("{found} reports no term")),
             }
@@ -374,23 +376,25 @@ fn check_leader_term(experiment: &Experiment, wanted: NumberCondition) -> CheckR
 }
 
 fn reported_roles(experiment: &Experiment) -> Vec<String> {
-    let role = |&server: &NodeName| match experiment.cluster.reported_status(server) {
-        _ if !experiment.cluster.is_alive(server) => format!("{server}: {}", describe_death(experiment, server)),
+    let role = |&server: &NodeName| match experiment.cluster().reported_status(server) {
+        _ if !experiment.cluster().is_alive(server) => format!("{server}: {}", describe_death(experiment, server)),
         // A server that is asked counts as a follower even if it does not reply.
-        ReportedStatus { role: Some(role), .. } if experiment.settings.polls_leader() && role != ServerRole::Leader => {
+        ReportedStatus { role: Some(role), .. }
+            if experiment.settings().polls_leader() && role != ServerRole::Leader =>
+        {
             format!("{server}: has not said that it leads")
         }
         ReportedStatus { role: Some(role), term: None, .. } => format!("{server}: {role}"),
         ReportedStatus { role: Some(role), term: Some(term), .. } => format!("{server}: {role}, term {term}"),
         ReportedStatus { role: None, .. } => format!("{server}: reports no role"),
     };
-    let servers = experiment.servers.iter().filter(|server| experiment.settings.has_role(**server));
-    servers.map(|server| experiment.settings.services.describe(|| role(server))).collect()
+    let servers = experiment.system().joined_servers().iter().filter(|server| experiment.settings().has_role(**server));
+    servers.map(|server| experiment.settings().services.describe(|| role(server))).collect()
 }
 
 /// Returns how and when a dead server died, in words.
 pub fn describe_death(experiment: &Experiment, server: NodeName) -> String {
-    let Some((death, at)) = experiment.cluster.last_death(server) else { return "dead".to_owned() };
+    let Some((death, at)) = experiment.cluster().last_death(server) else { return "dead".to_owned() };
     let how = match death {
         Death::Killed => "was killed",
         Death::Crashed | Death::CrashedAfter { .. } | Death::CrashedWaiting => "crashed",
@@ -404,17 +408,17 @@ pub fn describe_death(experiment: &Experiment, server: NodeName) -> String {
 /// server is.
 fn check_answered(experiment: &Experiment, name: &str) -> CheckResult {
     let result = |holds: bool, state: &str| CheckResult::new(holds, format!("that the operation `{name}` {state}"));
-    let completion = match experiment.operations.named.get(name) {
+    let completion = match experiment.operations().named.get(name) {
         // The `async` command is nested in a `when` command whose condition has not been true yet.
         None => return result(false, "has not started"),
         Some(NamedOperation::Awaited(completion)) => completion,
         Some(NamedOperation::AwaitedAtNodes) => return result(true, "has finished"),
         Some(NamedOperation::AtNodes(commands)) => {
             let mut tickets = commands.tickets.iter();
-            let have_ended = tickets.all(|(_, ticket)| experiment.node_commands.has_ended(*ticket));
+            let have_ended = tickets.all(|(_, ticket)| experiment.system().node_commands().has_ended(*ticket));
             return result(have_ended, if have_ended { "has finished" } else { "has not finished" });
         }
-        Some(NamedOperation::Pending(ticket, _)) => match experiment.operations.answer(*ticket) {
+        Some(NamedOperation::Pending(ticket, _)) => match experiment.system().operations().answer(*ticket) {
             None => return result(false, "has not finished"),
             Some(completion) => completion,
         },
@@ -431,7 +435,7 @@ fn check_answered(experiment: &Experiment, name: &str) -> CheckResult {
 
 /// Checks whether the blockchain of one server is the beginning of another's.
 fn check_prefix(experiment: &mut Experiment, of: NodeName, whole: NodeName) -> Result<CheckResult, RunError> {
-    let chains = read_chains(experiment, &[of, whole])?;
+    let chains = experiment.client().read_chains(&[of, whole])?;
     let chains = match all_shown(chains.into_iter().map(|(server, chain)| (vec![server], chain))) {
         Ok(chains) => chains,
         Err(unknown) => return Ok(unknown),

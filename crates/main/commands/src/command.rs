@@ -12,8 +12,9 @@ use splitbrain_core::store::Operation;
 use splitbrain_protocols::Protocol;
 use splitbrain_script as script;
 use splitbrain_script::{Claim, CommandInfo, Diagnostic, LinkSelector, SourceSpan, Target};
+use splitbrain_system::Settings;
 
-use crate::state::{Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{ConsoleDescription, NodeSpec, RequestKinds, RunError, SystemPart};
 
 /// A parsed and checked script.

@@ -18,8 +18,8 @@ const MAX_SEARCHED_BYTES_IN_REAL_TIME: u64 = 1 << 26;
 
 /// Reports these gaps for a script that has run to its end.
 pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
-    let mut gaps = experiment.cluster.stalls().gaps();
-    gaps.extend(experiment.settings.services.describe(|| experiment.cluster.assertions().unflushed_gap()));
+    let mut gaps = experiment.cluster().stalls().gaps();
+    gaps.extend(experiment.settings().services.describe(|| experiment.cluster().assertions().unflushed_gap()));
     gaps.extend(disabled_assertions(experiment));
     gaps.extend(missed_upgrade(experiment));
     for gap in gaps {
@@ -29,7 +29,7 @@ pub fn report_final_gaps(experiment: &mut Experiment) -> Result<(), RunError> {
 }
 
 fn missed_upgrade(experiment: &Experiment) -> Option<Finding> {
-    let line = experiment.unused_run.as_ref().filter(|run| run.is_followed_by_restart)?.line;
+    let line = experiment.program_choice().missed_upgrade()?;
     let message = format!(
         "the program of `run` in line {line} never started, because `restart` keeps a server's program; to upgrade a \
          server, start it with `joinServer`"
@@ -39,9 +39,11 @@ fn missed_upgrade(experiment: &Experiment) -> Option<Finding> {
 
 /// Returns a gap if a file on the command line of a server without a supervisor has assertions.
 fn disabled_assertions(experiment: &Experiment) -> Option<Finding> {
-    let cluster = &experiment.cluster;
+    let cluster = experiment.cluster();
     let mut files = BTreeSet::new();
-    for server in experiment.servers.iter().filter(|server| !cluster.capabilities(**server).supervisor) {
+    for server in
+        experiment.system().joined_servers().iter().filter(|server| !cluster.capabilities(**server).supervisor)
+    {
         if let Some(spec) = cluster.spec_of(*server) {
             files.extend(&spec.words);
         }

@@ -4,8 +4,7 @@
 //!
 //! 1. `judge`: the verdict of a run. `explanation`: why an operation has its result. `state`: all else that commands
 //!    read and change.
-//! 2. `execution`, `readiness`, `leaderless`, `roles`, `inspection`, `system`, `claims`: functions that several commands
-//!    share. `system` is the one interface to the state of all kinds of servers.
+//! 2. `execution`, `readiness`, `leaderless`, `roles`, `claims`: functions that several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
 //! 4. `check`, `request_check`, `system_check`, `membership`, `order_parser`, `reference`: checks across commands, and
 //!    help texts made from the table.
@@ -15,7 +14,8 @@
 //! can compare it. [`Transcript`] writes what golden files contain, [`CommandSummary`] summarizes each command for the
 //! prompt, and [`Warnings`] go to standard error. A [`Comparison`] shows the statistics of several runs side by side.
 //!
-//! Deliberately missing: files, command-line arguments and terminals. The console and the binaries handle those.
+//! Deliberately missing: how operations reach servers and how their state is read, which is in splitbrain-system. Also
+//! files, command-line arguments and terminals, which the console and the binaries handle.
 
 mod command;
 mod explanation;
@@ -24,16 +24,13 @@ mod judge;
 mod state;
 
 mod claims;
-mod differences;
 mod execution;
 mod final_gaps;
-mod inspection;
 mod leaderless;
 mod placeholders;
 mod printed_state;
 mod readiness;
 mod roles;
-mod system;
 
 mod commands;
 
@@ -71,7 +68,6 @@ pub use execution::WaitEnd;
 pub use intercept_fault::InterceptFault;
 pub use judge::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure, UnansweredOperations};
 pub use output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
-pub use placeholders::ROUND_PLACEHOLDER;
 pub use reference::{
     HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,
     reference_of_topic, reference_of_yaml, reference_sections,
@@ -83,6 +79,7 @@ pub use run::outcome::ScriptOutcome;
 pub use run::scripts::{run_script, run_script_with_promises};
 pub use run::{CommandProgress, Runner};
 pub use service_check::named_services;
+pub use splitbrain_system::ROUND_PLACEHOLDER;
 pub use state::{EachServes, ServiceGoal, WorkloadRun};
 pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};

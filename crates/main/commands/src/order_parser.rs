@@ -9,13 +9,12 @@ use std::sync::Arc;
 
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{Diagnostic, DiagnosticReport, LineParser, Phase};
+use splitbrain_system::{Settings, quoted};
 
 use crate::check::{ScriptCheck, joined_nodes};
 use crate::command::{Command, Statement};
 use crate::commands::TABLE;
 use crate::commands::stalls::StallThread;
-use crate::inspection::quoted;
-use crate::state::Settings;
 
 /// Follows a script and the orders of its tests.
 pub struct OrderParser {

@@ -4,12 +4,10 @@
 //! too.
 
 use splitbrain_script::{Diagnostic, SourceSpan, nearest};
+use splitbrain_system::ROUND_PLACEHOLDER;
 
 use splitbrain_orchestrator::is_service_list;
 
-/// Stands for the number of the fault period in a command at a node. No other language is likely to have this text, so
-/// it changes no script that is older than it.
-pub const ROUND_PLACEHOLDER: &str = "{nemesis.round}";
 /// The placeholders in commands of servers with a network of their own.
 const KNOWN: [&str; 5] = ["{name}", "{id}", "{address}", "{data}", "{servers:PATTERN}"];
 /// The words in `PATTERN` that are replaced by a property of each server.

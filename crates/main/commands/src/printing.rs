@@ -36,7 +36,7 @@ pub fn print_each(
     let is_single = matches!(targets, [only] if only.is_single());
     for node in resolve_targets(experiment, statement, targets, eligible)? {
         if !is_single {
-            experiment.print(&format!("{}:", experiment.settings.services.name_of(node)))?;
+            experiment.print(&format!("{}:", experiment.settings().services.name_of(node)))?;
         }
         print(experiment, node, if is_single { "" } else { "  " })?;
     }

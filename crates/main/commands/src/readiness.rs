@@ -20,7 +20,7 @@ pub fn await_readiness(experiment: &mut Experiment, limit: Option<Span>) -> Resu
 
 /// Returns whether a server is still expected to show that it is ready.
 fn has_readiness_conditions(experiment: &mut Experiment) -> bool {
-    experiment.servers.iter().any(|server| experiment.cluster.readiness(*server).is_some())
+    experiment.system().servers().into_iter().any(|server| experiment.cluster_mut().readiness(server).is_some())
 }
 
 /// Lets time pass until every node is ready: it has answered `init`, or has given the signs that `run` names. If a node
@@ -29,27 +29,28 @@ fn has_readiness_conditions(experiment: &mut Experiment) -> bool {
 pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
     let default_limit = if has_readiness_conditions(experiment) { limits::LISTENING } else { limits::INIT_TIMEOUT };
     let limit = limit.unwrap_or(default_limit);
-    let deadline = experiment.cluster.now() + limit;
+    let deadline = experiment.cluster().now() + limit;
     let mut loopback_since = BTreeMap::new();
     // The node that progress notices name, with the guard that keeps it there.
     let mut awaited = None;
-    let mut next_poll = experiment.cluster.now() + limits::LISTENER_POLL;
+    let mut next_poll = experiment.cluster().now() + limits::LISTENER_POLL;
     loop {
         let next_report = report_loopback_listeners(experiment, &mut loopback_since)?;
         let mut until = next_report.unwrap_or(deadline).min(deadline);
-        let Some(&node) = experiment.cluster.unready_nodes().first() else {
+        let Some(&node) = experiment.cluster().unready_nodes().first() else {
             return Ok(());
         };
         if awaited.as_ref().is_none_or(|(known, _)| *known != node) {
-            let what = if experiment.cluster.readiness(node).is_some() { "be ready" } else { "respond to `init`" };
-            let waits = experiment.cluster.interruption().waits();
+            let what =
+                if experiment.cluster_mut().readiness(node).is_some() { "be ready" } else { "respond to `init`" };
+            let waits = experiment.cluster().interruption().waits();
             awaited = Some((node, waits.begin(|| format!("{node} to {what}; the limit is {limit}"))));
         }
         // In virtual time the limit is reached at once.
-        if experiment.cluster.goes_by_wall_clock() {
-            if next_poll <= experiment.cluster.now() {
-                experiment.cluster.poll_listeners()?;
-                next_poll = experiment.cluster.now() + limits::LISTENER_POLL;
+        if experiment.cluster().goes_by_wall_clock() {
+            if next_poll <= experiment.cluster().now() {
+                experiment.cluster_mut().poll_listeners()?;
+                next_poll = experiment.cluster().now() + limits::LISTENER_POLL;
             }
             until = until.min(next_poll);
         }
@@ -57,14 +58,14 @@ pub fn await_startup(experiment: &mut Experiment, limit: Option<Span>) -> Result
         if has_run || until < deadline {
             continue;
         }
-        if experiment.cluster.readiness(node).is_none() {
-            experiment.cluster.refuse_listeners()?;
-            let silent = experiment.cluster.unready_nodes();
+        if experiment.cluster_mut().readiness(node).is_none() {
+            experiment.cluster().refuse_listeners()?;
+            let silent = experiment.cluster().unready_nodes();
             return experiment.report_failure(&CommandFailure::InitUnanswered(limit, silent));
         }
         // A reported server counts as ready, so the loop ends.
         let late = format!(" within {limit}");
-        for server in experiment.servers() {
+        for server in experiment.system().servers() {
             report_unready(experiment, server, &late)?;
         }
     }
@@ -76,9 +77,9 @@ fn report_loopback_listeners(
     experiment: &mut Experiment,
     loopback_since: &mut BTreeMap<NodeName, Time>,
 ) -> Result<Option<Time>, RunError> {
-    let now = experiment.cluster.now();
-    for server in experiment.servers() {
-        if !experiment.cluster.readiness(server).is_some_and(|readiness| readiness.listens_for_itself()) {
+    let now = experiment.cluster().now();
+    for server in experiment.system().servers() {
+        if !experiment.cluster_mut().readiness(server).is_some_and(|readiness| readiness.listens_for_itself()) {
             loopback_since.remove(&server);
             continue;
         }
@@ -94,13 +95,13 @@ fn report_loopback_listeners(
 /// Reports a failure if a server has not given all signs of being ready. The finding includes the end of the server's
 /// log. The run fails at its end, and until then continues with the server as it is.
 fn report_unready(experiment: &mut Experiment, server: NodeName, late: &str) -> Result<(), RunError> {
-    let Some(readiness) = experiment.cluster.readiness(server) else { return Ok(()) };
+    let Some(readiness) = experiment.cluster_mut().readiness(server) else { return Ok(()) };
     readiness.check();
     if readiness.is_ready() {
         return Ok(());
     }
     let problem = readiness.problem(late);
     readiness.awaited = ReadinessSigns::default();
-    let log = experiment.cluster.log_since_start(server);
+    let log = experiment.cluster_mut().log_since_start(server);
     experiment.report_failure(&CommandFailure::NotReady(server, problem, log))
 }

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use splitbrain_core::base::{NamedServices, NodeName};
 use splitbrain_core::gateway::Access;
 use splitbrain_script::{Diagnostic, Target};
+use splitbrain_system::Settings;
 
 use crate::command::Statement;
-use crate::state::Settings;
 use crate::system_check::SystemCheck;
 use splitbrain_orchestrator::RequestKinds;
 

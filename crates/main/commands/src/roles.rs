@@ -21,10 +21,10 @@ use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Exclusion, MessagePattern, Role, Target};
+use splitbrain_system::names;
 
 use crate::command::Statement;
 use crate::execution::is_fault;
-use crate::inspection::names;
 use crate::leaderless::{RESTART_OF_LEADER, refuse_without_leader};
 use crate::state::{ChoicePurpose, Contradiction, Experiment, RoleChoice, ServerCondition, is_random};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
@@ -104,8 +104,8 @@ pub fn resolve_groups(
         for target in groups.iter().filter(|group| !group.contains(&majority)).flatten() {
             match target {
                 Target::Node(reference) => taken.push(reference.name),
-                Target::Named(named) => taken.extend(experiment.server_names.get(&named.name).into_iter().flatten()),
-                Target::Role(Role::Leader) => taken.extend(experiment.cluster.leader()),
+                Target::Named(named) => taken.extend(experiment.roles().names.get(&named.name).into_iter().flatten()),
+                Target::Role(Role::Leader) => taken.extend(experiment.cluster().leader()),
                 Target::Role(_) | Target::Except(_) => {}
             }
         }
@@ -125,7 +125,7 @@ pub fn resolve_name(
     name: &str,
     targets: &[Target],
 ) -> Result<Vec<NodeName>, RunError> {
-    experiment.role_choices.forget_name(name);
+    experiment.roles_mut().choices.forget_name(name);
     let purpose = ChoicePurpose::Name(name.to_owned());
     Ok(resolve_for(experiment, statement, SimulatedCluster::runs_program, &purpose, &[])?.nodes_of_all(targets))
 }
@@ -137,7 +137,7 @@ fn resolve_for(
     purpose: &ChoicePurpose,
     taken: &[NodeName],
 ) -> Result<ResolvedRoles, RunError> {
-    let names = Rc::clone(&experiment.server_names);
+    let names = Rc::clone(&experiment.roles().names);
     let mut resolved = ResolvedRoles { roles: BTreeMap::new(), names, exclusions: Vec::new() };
     if statement.selectors.is_empty() {
         return Ok(resolved);
@@ -193,7 +193,7 @@ impl Chooser {
         role: Role,
         eligible: Eligible,
     ) -> Result<Vec<NodeName>, RunError> {
-        let servers = self.choose(experiment, role, |server| eligible(&experiment.cluster, server));
+        let servers = self.choose(experiment, role, |server| eligible(experiment.cluster(), server));
         if lacks_leader(experiment, role) {
             refuse_without_leader(experiment, role)?;
         } else {
@@ -231,7 +231,7 @@ impl Chooser {
         let eligible = self.eligible;
         for target in &exclusion.candidates {
             if let Target::Role(role) = *target {
-                let is_candidate = |server| eligible(&experiment.cluster, server) && !excluded.contains(&server);
+                let is_candidate = |server| eligible(experiment.cluster(), server) && !excluded.contains(&server);
                 let servers = self.choose(experiment, role, is_candidate);
                 self.warn_if_incomplete(experiment, role, &servers)?;
                 nodes.extend(servers);
@@ -248,7 +248,7 @@ impl Chooser {
 
     /// Returns the servers of a role in ascending order, and remembers a random choice.
     fn choose(&mut self, experiment: &Experiment, role: Role, eligible: impl Fn(NodeName) -> bool) -> Vec<NodeName> {
-        let mut servers = select(role, &self.order_for(experiment, role), experiment.cluster.leader(), eligible);
+        let mut servers = select(role, &self.order_for(experiment, role), experiment.cluster().leader(), eligible);
         servers.sort_unstable();
         if is_random(role) && !servers.is_empty() {
             self.choices.push((role, servers.clone()));
@@ -259,21 +259,21 @@ impl Chooser {
     /// Returns whether a role has a server besides the `excluded` ones, whether or not the command applies to it.
     fn has_member(&self, experiment: &Experiment, role: Role, excluded: &[NodeName]) -> bool {
         let order = self.order_for(experiment, role);
-        !select(role, &order, experiment.cluster.leader(), |server| !excluded.contains(&server)).is_empty()
+        !select(role, &order, experiment.cluster().leader(), |server| !excluded.contains(&server)).is_empty()
     }
 
     /// Returns the servers that can have a role, in the order in which they are chosen.
     fn order_for(&self, experiment: &Experiment, role: Role) -> Vec<NodeName> {
         let mut order = self.order.clone();
         if is_about_replicas(role) {
-            order.retain(|server| experiment.settings.has_role(*server));
+            order.retain(|server| experiment.settings().has_role(*server));
         }
         if matches!(role, Role::Majority | Role::Minority) {
             order.sort_by_key(|server| self.taken.contains(server));
         }
         if role == Role::Follower {
             // A dead or paused server follows nobody, so it is the last choice.
-            order.sort_by_key(|server| !experiment.cluster.is_running(*server));
+            order.sort_by_key(|server| !experiment.cluster().is_running(*server));
         }
         order
     }
@@ -289,7 +289,7 @@ impl Chooser {
 }
 
 fn lacks_leader(experiment: &Experiment, role: Role) -> bool {
-    role.needs_a_leader() && experiment.cluster.leader().is_none()
+    role.needs_a_leader() && experiment.cluster().leader().is_none()
 }
 
 /// Shows the nodes of a role or an exclusion in the transcript. If there are none, the command is refused.
@@ -306,7 +306,7 @@ fn report_nodes(
         let warning = if is_done && !restarts_leader { RunWarning::RoleAlreadyDone } else { RunWarning::EmptyRole };
         experiment.refuse_with_details(&warning(selector.to_owned()), advice)
     } else {
-        experiment.cluster.record(ScriptEvent::RoleResolved { role: selector, servers: nodes })
+        experiment.cluster_mut().record(ScriptEvent::RoleResolved { role: selector, servers: nodes })
     }
 }
 
@@ -334,11 +334,11 @@ fn compare_choices(
     let with_origin = |(role, servers)| RoleChoice { role, servers, line, purpose: purpose.clone() };
     let choices: Vec<_> = choices.into_iter().map(with_origin).collect();
     let message = choices.iter().find_map(|new| {
-        let (old, how) = experiment.role_choices.contradiction(new, |server| condition_of(experiment, server))?;
-        Some(experiment.settings.services.describe(|| describe_contradiction(old, new, how)))
+        let (old, how) = experiment.roles().choices.contradiction(new, |server| condition_of(experiment, server))?;
+        Some(experiment.settings().services.describe(|| describe_contradiction(old, new, how)))
     });
     for choice in choices {
-        experiment.role_choices.add(choice);
+        experiment.roles_mut().choices.add(choice);
     }
     match message {
         Some(message) => experiment.report(Finding::new(Code::MisleadingRole, message)),
@@ -347,8 +347,12 @@ fn compare_choices(
 }
 
 fn condition_of(experiment: &Experiment, server: NodeName) -> ServerCondition {
-    let cluster = &experiment.cluster;
-    let is_cut_off = experiment.servers.iter().any(|other| *other != server && !cluster.is_link_open(server, *other));
+    let cluster = experiment.cluster();
+    let is_cut_off = experiment
+        .system()
+        .joined_servers()
+        .iter()
+        .any(|other| *other != server && !cluster.is_link_open(server, *other));
     ServerCondition { is_running: cluster.is_running(server), is_cut_off }
 }
 
@@ -426,11 +430,11 @@ pub fn is_about_replicas(role: Role) -> bool {
 /// Returns all servers, in the random order of this execution of a command.
 fn random_order(experiment: &mut Experiment, command: String) -> Vec<NodeName> {
     // The label is part of the seed's derivation: another one would change every choice.
-    let draw = Draw::of(experiment.cluster.seed()).named("cast").named(&command);
-    let count = experiment.repetitions.role_choices.entry(command).or_default();
+    let draw = Draw::of(experiment.cluster().seed()).named("cast").named(&command);
+    let count = experiment.roles_mut().executions.entry(command).or_default();
     *count += 1;
     let draw = draw.numbered(*count);
-    let mut servers = experiment.servers();
+    let mut servers = experiment.system().servers();
     servers.sort_by_cached_key(|server| (draw.named(&server.to_string()).below(u64::MAX), *server));
     servers
 }

@@ -20,22 +20,25 @@ use splitbrain_core::trace::{Observer, ScriptEvent, Sink, Trace};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::{Consistency, Protocol};
 use splitbrain_script::{Claim, Diagnostic, Nested, Phase};
+use splitbrain_system::{DEFAULT_SEED, Settings, names};
 
 use crate::check::{check_arguments, check_command, needs_leader};
 use crate::command::Statement;
+use crate::commands::drive::Drive;
 use crate::commands::leaders::detect_leader;
 use crate::commands::load::await_service;
 use crate::commands::stalls::check_stalled_node;
 use crate::commands::workloads::check_so_far;
-use crate::execution::{await_consoles, execute, report_held_exits, role_of_line, settle, type_start_lines};
-use crate::inspection::names;
+use crate::execution::{
+    await_consoles, execute, execute_with, report_held_exits, role_of_line, settle, type_start_lines,
+};
 use crate::membership::{check_join, deferred_node};
 use crate::order_parser::OrderParser;
 use crate::output::{PlainOutput, TranscriptExplanations, Warnings, shows_warnings_twice};
 use crate::run::first_election::await_first_election;
 use crate::run::options::{OnFinding, OutputForm, RunOptions};
 use crate::service_check::{check_listed_services, check_roles, check_service};
-use crate::state::{DEFAULT_SEED, Evidence, Experiment, GapOutput, ServiceGoal, Settings};
+use crate::state::{Experiment, GapOutput, ServiceGoal};
 use crate::transcript::Transcript;
 use splitbrain_orchestrator::{Quoted, RunError, ServerProgram, SimulatedCluster};
 
@@ -137,24 +140,24 @@ impl Runner {
             calls,
         };
         if has_golden_files {
-            runner.configure(&(), |experiment, ()| experiment.judge.expect_golden_files());
+            runner.configure(&(), |experiment, ()| experiment.judge_mut().expect_golden_files());
         }
         runner
     }
 
     /// Adds checks to `verify all` (`true`) and takes others from it, by name.
     pub fn set_promises(&mut self, promises: &BTreeMap<&'static str, bool>) {
-        self.configure(promises, |experiment, promises| experiment.settings.promises.clone_from(promises));
+        self.configure(promises, |experiment, promises| experiment.settings_mut().promises.clone_from(promises));
     }
 
     /// Stops publishing the position of the run. The threads of a search would contend for it at every step.
     pub fn hide_position(&mut self) {
-        self.experiment.cluster.hide_position();
+        self.experiment.cluster_mut().hide_position();
     }
 
     /// Adds an observer of the trace.
     pub fn add_observer(&mut self, observer: Box<dyn Observer>) {
-        self.experiment.cluster.add_observer(observer);
+        self.experiment.cluster_mut().add_observer(observer);
     }
 
     /// Collects what must be known before the first command runs: the members, and the largest delay, from which
@@ -171,48 +174,51 @@ impl Runner {
 
     fn prepare_experiment(experiment: &mut Experiment, statements: &[Statement]) {
         for statement in statements {
-            experiment.judge.plan_line(statement.place.line, role_of_line(statement));
+            experiment.judge_mut().plan_line(statement.place.line, role_of_line(statement));
         }
         for statement in statements.iter().flat_map(Statement::and_nested) {
-            statement.action.prepare(&mut experiment.settings);
+            statement.action.prepare(experiment.settings_mut());
             if let Some((_, operation)) = statement.action.operation() {
-                experiment.settings.note_key(&operation.key().to_string());
+                experiment.settings_mut().note_key(&operation.key().to_string());
             }
             let facts = statement.action.facts();
             if let Some(Claim::Get { key, .. } | Claim::Store { key, .. }) = facts.claim {
-                experiment.settings.note_key(key);
+                experiment.settings_mut().note_key(key);
             }
             // A `run` line may precede the seed, and the trace begins with both.
             if let Some(seed) = facts.seed {
                 experiment.set_seed(seed);
             }
             // Responses are checked at the end of the run, if no command does that.
-            experiment.settings.wants_evidence |= statement.command.phase == Phase::Operation;
+            experiment.settings_mut().wants_evidence |= statement.command.phase == Phase::Operation;
         }
         // Evidence proves something only if it covers the whole run, so the observers are added before the first node
         // starts or not at all.
-        let has_nodes = !experiment.cluster.node_names().is_empty();
-        if experiment.settings.wants_evidence && experiment.evidence.is_none() && !has_nodes {
-            experiment.evidence = Some(Evidence::begin(&mut experiment.cluster));
+        let has_nodes = !experiment.cluster().node_names().is_empty();
+        if experiment.settings().wants_evidence && !has_nodes {
+            experiment.system_mut().begin_evidence();
         }
         if !has_nodes {
             experiment.begin_journal();
         }
-        let Experiment { settings, cluster, .. } = experiment;
-        if settings.wants_disks {
+        let crashes = std::mem::take(&mut experiment.settings_mut().crashes_at_calls);
+        let Settings { wants_disks, has_wipe_command, follows_calls, compares_outputs, counts_messages, .. } =
+            *experiment.settings();
+        let cluster = experiment.cluster_mut();
+        if wants_disks {
             cluster.simulate_disks();
         }
-        if settings.has_wipe_command {
+        if has_wipe_command {
             cluster.expect_wipe();
         }
-        if settings.follows_calls {
+        if follows_calls {
             cluster.follow_calls();
         }
-        if settings.compares_outputs {
+        if compares_outputs {
             cluster.follow_startup_output();
         }
-        cluster.expect_crashes(std::mem::take(&mut settings.crashes_at_calls));
-        if settings.counts_messages && !has_nodes {
+        cluster.expect_crashes(crashes);
+        if counts_messages && !has_nodes {
             cluster.count_messages();
         }
     }
@@ -220,7 +226,7 @@ impl Runner {
     /// Returns the error in a command under the protocols that servers run now, if there is one.
     #[must_use]
     pub fn check(&self, statement: &Statement) -> Option<Diagnostic> {
-        let Settings { server_program, services, members, role_servers, protocols, .. } = &self.experiment.settings;
+        let Settings { server_program, services, members, role_servers, protocols, .. } = self.experiment.settings();
         check_arguments(statement)
             .or_else(|| check_join(&self.experiment, statement))
             .or_else(|| check_service(statement, server_program.spec(), services))
@@ -238,14 +244,14 @@ impl Runner {
     /// timeouts from all of its delays, but nodes at the prompt have started before this delay was known.
     #[must_use]
     pub fn line_without_lookahead(&self, statement: &Statement) -> Option<String> {
-        let known = &self.experiment.settings;
+        let known = self.experiment.settings();
         let mut ahead = Settings::default();
         for one in statement.and_nested() {
             one.action.prepare(&mut ahead);
         }
         let is_larger =
             ahead.largest_link_delay > known.largest_link_delay || ahead.largest_disk_delay > known.largest_disk_delay;
-        let is_late = known.timeout.is_none() && !self.experiment.servers.is_empty();
+        let is_late = known.timeout.is_none() && !self.experiment.system().joined_servers().is_empty();
         if is_larger && is_late { Some(format!("{} lookahead=off", statement.canonical())) } else { None }
     }
 
@@ -284,7 +290,7 @@ impl Runner {
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
         }
-        self.experiment.cluster.note_interaction();
+        self.experiment.cluster_mut().note_interaction();
         let result = self.perform(statement, |runner, statement| {
             runner.run(statement)?;
             runner.experiment.report_sanitizer_gaps()?;
@@ -294,7 +300,7 @@ impl Runner {
         if !was_cancelled {
             return result.map(|()| CommandProgress::Finished);
         }
-        self.experiment.cluster.note_cancellation();
+        self.experiment.cluster_mut().note_cancellation();
         // A check that Ctrl-C has ended returns no error: it is undecided.
         if !matches!(result, Err(RunError::Cancelled)) {
             result?;
@@ -302,9 +308,9 @@ impl Runner {
         let experiment = &mut self.experiment;
         experiment.set_current(Some((statement.place.line, statement.canonical_without_may())));
         settle(experiment)?;
-        let now = experiment.cluster.now();
+        let now = experiment.cluster().now();
         experiment.warn(&RunWarning::Cancelled(now))?;
-        experiment.cluster.record(ScriptEvent::Settled)?;
+        experiment.cluster_mut().record(ScriptEvent::Settled)?;
         Ok(CommandProgress::Cancelled { after: now - begin })
     }
 
@@ -315,9 +321,9 @@ impl Runner {
             return Ok(());
         }
         self.experiment.note_origin(statement);
-        self.experiment.reports.is_last_line = matches!(sequel, Sequel::Nothing);
+        self.experiment.set_last_line(matches!(sequel, Sequel::Nothing));
         // In a fault period, a search puts its own commands between the script's.
-        if !statement.action.facts().may_precede_expected_exit && !self.experiment.fault_periods.is_open {
+        if !statement.action.facts().may_precede_expected_exit && !self.experiment.faults().is_in_period {
             report_held_exits(&mut self.experiment)?;
         }
         // `cluster` may still choose the seed, so it records the beginning itself.
@@ -327,7 +333,7 @@ impl Runner {
         if phase == Phase::BlockEnd {
             // The transcript shows `end` after the lines of its block, so `run_block` records it.
             self.experiment.set_current(Some((statement.place.line, statement.canonical_without_may())));
-        } else if let Some(lines) = &mut self.experiment.block {
+        } else if let Some(lines) = self.experiment.block_mut() {
             lines.push(statement.clone());
             return Ok(());
         } else {
@@ -346,18 +352,21 @@ impl Runner {
         self.warn_of_absent_majority(statement)?;
         // Servers that use TCP or UDP do not report their roles, so the leader is determined again for each command
         // that needs it.
-        if self.experiment.settings.polls_leader() && statement.and_nested().any(needs_leader) {
+        if self.experiment.settings().polls_leader() && statement.and_nested().any(needs_leader) {
             detect_leader(&mut self.experiment)?;
         }
         await_first_election(&mut self.experiment, statement)?;
         let begin = self.cluster().now();
-        execute(&mut self.experiment, statement)?;
-        if let Some(started) = self.experiment.started_test.take() {
-            self.follow_test(statement, &started)?;
+        if let Some(drive) = statement.action.downcast::<Drive>() {
+            let test = execute_with(&mut self.experiment, statement, |experiment| drive.start(experiment, statement))?;
+            self.follow_test(statement, &test)?;
+        } else {
+            execute(&mut self.experiment, statement)?;
         }
-        self.experiment.election_wait.has_script_waited |= takes_time(statement) && self.cluster().now() > begin;
+        self.experiment.roles_mut().election_wait.has_script_waited |=
+            takes_time(statement) && self.cluster().now() > begin;
         // In a fault period the next fault must be able to interrupt what a typed line has started.
-        if !self.experiment.fault_periods.is_open {
+        if !self.experiment.faults().is_in_period {
             await_consoles(&mut self.experiment)?;
         }
         type_start_lines(&mut self.experiment)?;
@@ -366,10 +375,10 @@ impl Runner {
         let begins_operation = |statement: &Statement| statement.command.nested == Some(Nested::Operation);
         let is_one_of_several =
             begins_operation(statement) && matches!(sequel, Sequel::Command(next) if begins_operation(next));
-        if !(is_one_of_several && self.experiment.cluster.may_delay_events()) {
+        if !(is_one_of_several && self.experiment.cluster().may_delay_events()) {
             settle(&mut self.experiment)?;
         }
-        self.experiment.cluster.record(ScriptEvent::Settled)
+        self.experiment.cluster_mut().record(ScriptEvent::Settled)
     }
 
     /// Warns if no majority of the members has joined when time first passes, because nothing can be decided until
@@ -380,8 +389,8 @@ impl Runner {
             return Ok(());
         }
         self.has_checked_majority = true;
-        let joined = &self.experiment.servers;
-        let members = self.experiment.members();
+        let joined = self.experiment.system().joined_servers();
+        let members = self.experiment.system().members();
         if self.experiment.consistency() == Consistency::Eventual
             || members.is_empty()
             || joined.len() * 2 > members.len()
@@ -395,37 +404,37 @@ impl Runner {
     /// Collects evidence from the beginning of the run, although no command needs it yet. The prompt does this, because
     /// `verify` or `expect messages` may be typed later.
     pub fn expect_verify(&mut self) {
-        self.configure(&(), |experiment, ()| experiment.settings.expect_any_check());
+        self.configure(&(), |experiment, ()| experiment.settings_mut().expect_any_check());
     }
 
     /// Simulates the disks of supervised servers from their start, although no command needs that yet. The prompt and
     /// searches do this, because they do not know their later commands.
     pub fn expect_disk_faults(&mut self, may_fail_reads: bool) {
-        self.configure(&may_fail_reads, |Experiment { settings, cluster, .. }, may_fail_reads| {
-            settings.wants_disks = true;
-            cluster.simulate_disks();
-            settings.may_fail_reads |= may_fail_reads;
+        self.configure(&may_fail_reads, |experiment, may_fail_reads| {
+            experiment.settings_mut().wants_disks = true;
+            experiment.cluster_mut().simulate_disks();
+            experiment.settings_mut().may_fail_reads |= may_fail_reads;
         });
     }
 
     /// Keeps a [log](splitbrain_orchestrator::Interceptor::log) of the calls between programs.
     pub fn log_calls(&mut self) {
         self.configure(&(), |experiment, ()| {
-            experiment.settings.follows_calls = true;
-            experiment.cluster.log_calls();
+            experiment.settings_mut().follows_calls = true;
+            experiment.cluster_mut().log_calls();
         });
     }
 
     /// Returns whether a health check has failed in the last `probe`.
     #[must_use]
     pub fn is_unhealthy(&self) -> bool {
-        self.experiment.is_unhealthy
+        self.experiment.health_checks().has_failed()
     }
 
     /// Returns the cluster.
     #[must_use]
     pub fn cluster(&self) -> &SimulatedCluster {
-        &self.experiment.cluster
+        self.experiment.cluster()
     }
 
     /// Does what `probe` does, but returns whether it has passed instead of failing the run.
@@ -445,7 +454,7 @@ impl Runner {
     /// Returns whether a workload runs whose answers can be checked before its end.
     #[must_use]
     pub fn judges_workload_so_far(&self) -> bool {
-        self.experiment.workloads.running.as_ref().is_some_and(|run| !run.workload.measures_the_end())
+        self.experiment.workloads().running.as_ref().is_some_and(|run| !run.workload.measures_the_end())
     }
 
     /// Reports a failure if the running workload has got an answer that is impossible whatever follows.
@@ -458,7 +467,7 @@ impl Runner {
 
     /// Forgets all gaps but the first `count`, because their command will not be in the script.
     pub fn truncate_gaps(&mut self, count: usize) {
-        self.configure(&count, |experiment, count| experiment.judge.truncate_gaps(*count));
+        self.configure(&count, |experiment, count| experiment.judge_mut().truncate_gaps(*count));
     }
 
     /// Reports gaps that were found outside the run, such as in the text of its script.

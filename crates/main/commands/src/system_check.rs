@@ -12,11 +12,11 @@ use splitbrain_core::store::Operation;
 use splitbrain_orchestrator::{ConsoleDescription, NodeSpec, PartSource, SystemPart};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Claim, Diagnostic, Nested, Phase, SourceSpan};
+use splitbrain_system::Settings;
 
 use crate::command::{Statement, SystemNeed};
 use crate::commands::console_lines::LineForm;
 use crate::commands::expectations::Expect;
-use crate::state::Settings;
 
 const MANUAL: &str = "see `master help manual system-files`";
 

@@ -5,10 +5,11 @@ use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, NewClient, Server, arguments};
+use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, ConsoleRequest, NodeNeeds, Statement};
 use crate::roles::resolve_roles;
-use crate::state::{Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, SimulatedCluster, SystemPart};
 
 arguments! {
@@ -41,30 +42,30 @@ impl Command for JoinClient {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let client = self.client;
-        if experiment.cluster.is_caller(client) {
+        if experiment.cluster().is_caller(client) {
             return experiment.refuse(&RunWarning::ClientIdInUse(client));
         }
-        let is_new = !experiment.cluster.runs_program(client);
+        let is_new = !experiment.cluster().runs_program(client);
         if is_new {
             experiment.start(client)?;
         }
         let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
         let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
-        let is_moved = !is_new && experiment.client_links.last_servers.get(&client) != Some(&server);
+        let is_moved = !is_new && experiment.system().client_links().last_servers.get(&client) != Some(&server);
         if is_moved && has_typed_operations(experiment, client) {
             let message =
                 format!("`joinClient` cannot move {client}, whose program chooses its server; type a line at it");
             experiment.report(Finding::new(Code::CommandIgnored, message))?;
         }
         // The cut is cleared even if the server is dead, so that the link is open when the server restarts.
-        let was_cut = experiment.cluster.mend_both_ways(client, server);
-        if !experiment.cluster.is_alive(server) {
+        let was_cut = experiment.cluster_mut().mend_both_ways(client, server);
+        if !experiment.cluster().is_alive(server) {
             return join_dead_server(experiment, client, server);
         }
-        if !was_cut && experiment.client_links.servers_of(client) == [server] {
+        if !was_cut && experiment.system().client_links().servers_of(client) == [server] {
             return experiment.refuse(&RunWarning::AlreadyJoined(client, server));
         }
-        experiment.join(client, server)
+        experiment.system_mut().join(client, server)
     }
 
     fn prepare(&self, settings: &mut Settings) {
@@ -86,22 +87,22 @@ impl Command for JoinClient {
 
 /// Returns whether the master chooses the server for the operations of a client with a network.
 fn has_session(experiment: &Experiment, client: NodeName) -> bool {
-    experiment.takes_operations(client) && !has_typed_operations(experiment, client)
+    experiment.system().takes_operations(client) && !has_typed_operations(experiment, client)
 }
 
 fn has_typed_operations(experiment: &Experiment, client: NodeName) -> bool {
-    [SystemPart::Put, SystemPart::Get].into_iter().any(|part| experiment.has_client_console(client, part))
+    [SystemPart::Put, SystemPart::Get].into_iter().any(|part| experiment.system().has_client_console(client, part))
 }
 
 /// Handles `joinClient` with a dead server. Under gossip the client would have no other server, so it is not joined.
 /// Under consensus it can use the others.
 fn join_dead_server(experiment: &mut Experiment, client: NodeName, server: NodeName) -> Result<(), RunError> {
-    experiment.client_links.last_servers.insert(client, server);
+    experiment.system_mut().client_links_mut().last_servers.insert(client, server);
     match experiment.consistency() {
         Consistency::Eventual => experiment.refuse(&RunWarning::JoinOfDead(client, server)),
         Consistency::Consensus => {
             experiment.warn(&RunWarning::FirstChoiceDead(client, server))?;
-            experiment.join(client, server)
+            experiment.system_mut().join(client, server)
         }
     }
 }
@@ -131,10 +132,10 @@ impl Command for Leave {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        if experiment.servers_of(self.client).is_empty() {
+        if experiment.system().servers_of(self.client).is_empty() {
             return experiment.refuse(&RunWarning::NothingToLeave(self.client));
         }
-        if experiment.cluster.capabilities(self.client).network && !has_session(experiment, self.client) {
+        if experiment.cluster().capabilities(self.client).network && !has_session(experiment, self.client) {
             let client = self.client;
             let message =
                 format!("`leave` had no effect: {client} opens its own connections; use `isolate {client}` instead");
@@ -142,8 +143,8 @@ impl Command for Leave {
         }
         // The client's process stays alive. If it ended, an operation in progress could not be told from one that is
         // never answered.
-        experiment.client_links.joined.remove(&self.client);
-        experiment.send_servers(self.client)
+        experiment.system_mut().client_links_mut().joined.remove(&self.client);
+        experiment.system_mut().send_servers(self.client)
     }
 
     fn console_request(&self, _typed_name: &str) -> Option<ConsoleRequest<'_>> {

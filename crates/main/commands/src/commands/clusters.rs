@@ -13,13 +13,14 @@ use splitbrain_script::{
     Choice, Choices, CommandInfo, Diagnostic, Duration, List, NewClients, NewNodes, NewServers, NewService, Phase,
     Seed, SourceSpan, arguments,
 };
+use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, LeaderUse, Statement, SystemNeed};
 use crate::commands::settings::ProtocolChoice;
 use crate::execution::await_consoles;
 use crate::placeholders::check_placeholder_spelling;
 use crate::readiness::await_startup;
-use crate::state::{Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{NodeSpec, ProgramNetwork, RunError};
 
 /// The shortest `timeout`. An election takes several round trips at the default delay.
@@ -123,17 +124,17 @@ pub fn no_server_error(place: SourceSpan) -> Diagnostic {
 
 /// Makes the name of a service known to later commands, to its program and to reports.
 fn announce(experiment: &mut Experiment, service: &NamedService) -> Result<(), RunError> {
-    Rc::make_mut(&mut experiment.server_names).insert(service.name.clone(), service.servers());
+    Rc::make_mut(&mut experiment.roles_mut().names).insert(service.name.clone(), service.servers());
     // At the prompt, `run` did not know of this service.
-    if let Some(spec) = experiment.settings.server_program.spec_mut() {
+    if let Some(spec) = experiment.settings_mut().server_program.spec_mut() {
         spec.services.add(service);
     }
-    experiment.cluster.add_service(service);
-    experiment.cluster.record(ScriptEvent::ServiceNamed(service))?;
+    experiment.cluster_mut().add_service(service);
+    experiment.cluster_mut().record(ScriptEvent::ServiceNamed(service))?;
     let mut is_cut_off = false;
     // None of them has started yet, so they keep their links to each other.
     for server in service.servers() {
-        is_cut_off |= experiment.cluster.isolate_new_server(server)?;
+        is_cut_off |= experiment.cluster_mut().isolate_new_server(server)?;
     }
     if is_cut_off {
         experiment.warn(&RunWarning::ServiceJoinsPartition(service.name.clone()))?;
@@ -143,7 +144,8 @@ fn announce(experiment: &mut Experiment, service: &NamedService) -> Result<(), R
 
 /// Refuses to start a service on a shared port that a running server has. `{id}` begins at 1 in each service.
 fn check_shared_ports(experiment: &Experiment, service: &NamedService) -> Result<(), SystemError> {
-    let Experiment { settings, cluster, .. } = experiment;
+    let settings = experiment.settings();
+    let cluster = experiment.cluster();
     let port_of = |spec: Option<&NodeSpec>, server| {
         let spec = spec.filter(|spec| spec.network == Some(ProgramNetwork::Localhost))?;
         spec.port.as_ref()?.of(NodeName::server(settings.services.id_of(server)))
@@ -152,7 +154,7 @@ fn check_shared_ports(experiment: &Experiment, service: &NamedService) -> Result
         let Some(port) = port_of(settings.server_program.spec(), server) else { continue };
         let has_port =
             |other: &NodeName| cluster.runs_program(*other) && port_of(cluster.spec_of(*other), *other) == Some(port);
-        if let Some(other) = experiment.servers().into_iter().find(has_port) {
+        if let Some(other) = experiment.system().servers().into_iter().find(has_port) {
             let reason = experiment.render(format_args!(
                 "{other} has that port, and `network=localhost` shares all ports; `{{id}}` begins at 1 in each \
                  service, so give each its own range"
@@ -199,7 +201,7 @@ impl Command for Cluster {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        experiment.settings.set_protocols(self.facts().protocols);
+        experiment.settings_mut().set_protocols(self.facts().protocols);
         if let Some(seed) = self.seed {
             experiment.set_seed(seed);
         }
@@ -208,7 +210,7 @@ impl Command for Cluster {
             check_shared_ports(experiment, &service)?;
             announce(experiment, &service)?;
         } else {
-            experiment.settings.protocol_options = ProtocolOptions {
+            experiment.settings_mut().protocol_options = ProtocolOptions {
                 reads: self.reads.unwrap_or_default(),
                 prevote: self.prevote.unwrap_or_default(),
                 ..ProtocolOptions::default()
@@ -216,12 +218,14 @@ impl Command for Cluster {
         }
         let servers: Vec<_> = self.server_numbers().map(NodeName::server).collect();
         // All servers are registered before the first one starts, so that each learns about all others when it starts.
-        experiment.servers.extend(&servers);
+        for &server in &servers {
+            experiment.system_mut().add_server(server);
+        }
         let clients: Vec<_> = self.client_numbers().map(NodeName::client).collect();
-        experiment.cluster.prepare(&servers, &experiment.settings.server_program)?;
+        experiment.system_mut().prepare_nodes(&servers)?;
         // The process of a client gets the consistency model as an argument, so that must be known by now.
-        if !experiment.settings.server_program.has_unknown_agreement() {
-            experiment.cluster.prepare(&clients, &experiment.settings.server_program)?;
+        if !experiment.settings().server_program.has_unknown_agreement() {
+            experiment.system_mut().prepare_nodes(&clients)?;
         }
         for &server in &servers {
             experiment.start(server)?;
@@ -231,7 +235,7 @@ impl Command for Cluster {
         // Clients start after the servers have answered `init`: the answer may contain the consistency model, which
         // decides how clients use servers.
         await_startup(experiment, self.time)?;
-        if self.timeout.is_some() && servers.iter().any(|server| experiment.cluster.runs_foreign_program(*server)) {
+        if self.timeout.is_some() && servers.iter().any(|server| experiment.cluster().runs_foreign_program(*server)) {
             let message =
                 "`timeout` reaches only servers that use the node protocol; remove it, and configure your program";
             experiment.report(Finding::new(Code::TimeoutNotApplied, message))?;
@@ -240,7 +244,7 @@ impl Command for Cluster {
         for client in clients {
             experiment.start(client)?;
             if let Some(&server) = next_servers.next() {
-                experiment.join(client, server)?;
+                experiment.system_mut().join(client, server)?;
             }
             await_consoles(experiment)?;
         }
@@ -308,8 +312,10 @@ impl Command for StartNodes {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         experiment.begin()?;
         let servers: Vec<_> = self.count.clone().map(NodeName::node).collect();
-        experiment.servers.extend(&servers);
-        experiment.cluster.prepare(&servers, &experiment.settings.server_program)?;
+        for &server in &servers {
+            experiment.system_mut().add_server(server);
+        }
+        experiment.system_mut().prepare_nodes(&servers)?;
         for server in servers {
             experiment.start(server)?;
             await_consoles(experiment)?;

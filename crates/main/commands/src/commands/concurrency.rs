@@ -7,19 +7,15 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{
     BegunOperation, CommandInfo, Diagnostic, Nested, NewOperation, Phase, Role, Target, WhenCondition, arguments,
 };
+use splitbrain_system::{OperationTicket, StartedCommands};
 
 use crate::command::{Command, CommandFacts, Statement};
 use crate::commands::expected_results::{require, requirement_of};
-use crate::commands::operations::{
-    await_answer, await_pending_operations, explain_failed_write, has_failed, operation_command, report_answer, submit,
-};
+use crate::commands::operations::{explain_failed_write, has_failed, operation_command, report_answer, submit};
 use crate::commands::programs::{Exec, await_end, report_commands, report_failure};
 use crate::execution::{execute, run_triggered_commands};
 use crate::roles::resolve_roles;
-use crate::state::{
-    BufferedOutput, Experiment, NamedOperation, OperationCommand, OperationTicket, PendingWhen, Requirement,
-    StartedCommands,
-};
+use crate::state::{BufferedOutput, Experiment, NamedOperation, OperationCommand, PendingWhen, Requirement};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 arguments! {
@@ -45,24 +41,24 @@ impl Command for Async {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        if experiment.settings.counts_since_operations
-            && let Some(sent) = experiment.cluster.sent_messages()
+        if experiment.settings().counts_since_operations
+            && let Some(sent) = experiment.cluster().sent_messages().cloned()
         {
-            experiment.operations.earlier_messages.insert(self.name.clone(), sent.clone());
+            experiment.operations_mut().earlier_messages.insert(self.name.clone(), sent);
         }
         let mut nested = statement.nested();
         if let Some(requirement) = requirement_of(nested) {
-            experiment.operations.requirements.insert(self.name.clone(), requirement);
+            experiment.operations_mut().requirements.insert(self.name.clone(), requirement);
             nested = nested.nested();
         }
         if let Some(exec) = nested.action.downcast::<Exec>() {
             let started = exec.start(experiment, nested)?;
-            experiment.operations.named.insert(self.name.clone(), NamedOperation::AtNodes(started));
+            experiment.operations_mut().named.insert(self.name.clone(), NamedOperation::AtNodes(started));
             return Ok(());
         }
         let command = operation_command(experiment, nested);
         let ticket = submit(experiment, command.client, command.operation.clone())?;
-        experiment.operations.named.insert(self.name.clone(), NamedOperation::Pending(ticket, command));
+        experiment.operations_mut().named.insert(self.name.clone(), NamedOperation::Pending(ticket, command));
         Ok(())
     }
 
@@ -90,24 +86,24 @@ impl Command for Await {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let requirement = experiment.operations.requirements.remove(&self.name);
+        let requirement = experiment.operations_mut().requirements.remove(&self.name);
         require(experiment, requirement.as_ref(), |experiment| self.report(experiment))
     }
 }
 
 impl Await {
     fn report(&self, experiment: &mut Experiment) -> Result<(), RunError> {
-        let (ticket, command) = match experiment.operations.named.get(&self.name).cloned() {
+        let (ticket, command) = match experiment.operations().named.get(&self.name).cloned() {
             Some(NamedOperation::Pending(ticket, command)) => (ticket, command),
             Some(NamedOperation::AtNodes(started)) => {
-                experiment.operations.named.insert(self.name.clone(), NamedOperation::AwaitedAtNodes);
+                experiment.operations_mut().named.insert(self.name.clone(), NamedOperation::AwaitedAtNodes);
                 return report_commands(experiment, &started);
             }
             // The `async` command is nested in a `when` command whose condition has not been true yet.
             _ => return experiment.refuse(&RunWarning::NotStarted(self.name.clone())),
         };
-        let completion = await_answer(experiment, ticket)?;
-        experiment.operations.named.insert(self.name.clone(), NamedOperation::Awaited(completion.clone()));
+        let completion = experiment.client().await_answer(ticket)?;
+        experiment.operations_mut().named.insert(self.name.clone(), NamedOperation::Awaited(completion.clone()));
         report_answer(experiment, ticket, &command, &completion, "")
     }
 }
@@ -134,7 +130,7 @@ impl Command for Par {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        experiment.block = Some(Vec::new());
+        *experiment.block_mut() = Some(Vec::new());
         Ok(())
     }
 }
@@ -166,22 +162,17 @@ impl Command for End {
 pub fn run_block(experiment: &mut Experiment) -> Result<(), RunError> {
     let end = experiment.current().cloned();
     let mut lines = Vec::new();
-    for statement in experiment.block.take().unwrap_or_default() {
+    for statement in experiment.block_mut().take().unwrap_or_default() {
         experiment.begin_command(&statement)?;
         let requirement = deferred_requirement(&statement);
         let started = if requirement.is_some() { statement.nested() } else { &statement };
-        experiment.reports.buffer = Some(Vec::new());
-        experiment.reports.has_failed = false;
-        let result = execute(experiment, started);
-        // The buffer is taken even after an error: later output must not be kept back.
-        let outputs = experiment.reports.buffer.take().unwrap_or_default();
-        result?;
-        lines.push(StartedLine { requirement, was_refused: experiment.reports.has_failed, outputs });
+        let (outputs, was_refused) = experiment.buffering(|experiment| execute(experiment, started))?;
+        lines.push(StartedLine { requirement, was_refused, outputs });
         run_triggered_commands(experiment)?;
     }
     // There is no `end` if the input at a prompt ends inside the block.
     if let Some((line, text)) = &end {
-        experiment.cluster.record(ScriptEvent::Command { line: *line, text })?;
+        experiment.cluster_mut().record(ScriptEvent::Command { line: *line, text })?;
     }
     for StartedLine { requirement, was_refused, outputs } in lines {
         require(experiment, requirement.as_ref(), |experiment| {
@@ -214,7 +205,7 @@ fn report_buffered(experiment: &mut Experiment, output: BufferedOutput) -> Resul
         BufferedOutput::Output(output) => experiment.output(output),
         BufferedOutput::Answer(ticket, command) => {
             experiment.set_current(Some((command.line, command.text.clone())));
-            let completion = await_answer(experiment, ticket)?;
+            let completion = experiment.client().await_answer(ticket)?;
             // Several answers follow one `end`, so the transcript names the command of each.
             report_answer(experiment, ticket, &command, &completion, &format!("{}: ", command.text))
         }
@@ -261,14 +252,14 @@ impl Command for When {
         let nodes = roles.nodes_of_all(targets);
         let watch = match &self.condition {
             WhenCondition::Sends(_, message) => {
-                experiment.cluster.watch_messages(&nodes, &roles.awaited_messages(message))
+                experiment.cluster_mut().watch_messages(&nodes, &roles.awaited_messages(message))
             }
-            WhenCondition::Dies(_) => experiment.cluster.watch_deaths(&nodes),
+            WhenCondition::Dies(_) => experiment.cluster_mut().watch_deaths(&nodes),
         };
-        let mut names = (*experiment.server_names).clone();
+        let mut names = (*experiment.roles().names).clone();
         names.retain(|name, _| self.condition.targets().any(|target| mentions(target, name)));
         let pending = PendingWhen { condition: self.condition.clone(), statement: statement.clone(), names };
-        experiment.conditions.insert(watch, pending);
+        experiment.conditions_mut().insert(watch, pending);
         Ok(())
     }
 }
@@ -309,10 +300,10 @@ pub fn check_repeated_role(statement: &Statement) -> Option<Diagnostic> {
 /// Lets time pass until every operation has ended. Warns if the script never awaited the value of a `get`, or a write
 /// that failed.
 pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
-    await_pending_operations(experiment)?;
+    experiment.client().await_pending_operations()?;
     let mut unawaited = Vec::new();
     let mut at_nodes = Vec::new();
-    for (name, operation) in std::mem::take(&mut experiment.operations.named) {
+    for (name, operation) in std::mem::take(&mut experiment.operations_mut().named) {
         match operation {
             NamedOperation::Pending(ticket, command) => unawaited.push((ticket, name, command)),
             NamedOperation::AtNodes(started) => at_nodes.push((name, started)),
@@ -322,16 +313,16 @@ pub fn end_operations(experiment: &mut Experiment) -> Result<(), RunError> {
     // Warnings come in the order in which the operations were submitted, not in the order of their names.
     unawaited.sort_by_key(|(ticket, ..)| *ticket);
     for (ticket, name, command) in unawaited {
-        let completion = await_answer(experiment, ticket)?;
+        let completion = experiment.client().await_answer(ticket)?;
         experiment.set_current(Some((command.line, command.text.clone())));
-        let requirement = experiment.operations.requirements.remove(&name);
+        let requirement = experiment.operations_mut().requirements.remove(&name);
         require(experiment, requirement.as_ref(), |experiment| {
             report_unawaited(experiment, ticket, name, &command, &completion)
         })?;
     }
     at_nodes.sort_by_key(|(_, started)| started.tickets.first().map(|(_, ticket)| *ticket));
     for (name, started) in at_nodes {
-        let requirement = experiment.operations.requirements.remove(&name);
+        let requirement = experiment.operations_mut().requirements.remove(&name);
         require(experiment, requirement.as_ref(), |experiment| end_unawaited(experiment, &name, &started))?;
     }
     experiment.set_current(None);

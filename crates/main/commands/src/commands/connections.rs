@@ -33,18 +33,19 @@ impl Command for BreakConnection {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let Some([one, other]) = resolve_ends(experiment, statement, [&self.a, &self.b])? else { return Ok(()) };
         let has_dead_server = warn_of_dead_server(experiment, [one, other])?;
-        let was_open = !experiment.cluster.is_cut_either_way(one, other);
+        let was_open = !experiment.cluster().is_cut_either_way(one, other);
         let fault_id = experiment.fault_id(statement);
-        experiment.cluster.cut(&both_ways(one, other), fault_id)?;
+        experiment.cluster_mut().cut(&both_ways(one, other), fault_id)?;
         let was_connected = match client_and_server(one, other) {
-            Some((client, server)) => experiment.servers_of(client).contains(&server),
+            Some((client, server)) => experiment.system().servers_of(client).contains(&server),
             None => was_open,
         };
         if was_connected && let Some((client, server)) = client_and_server(one, other) {
-            experiment.client_links.disconnect(client, server, experiment.consistency());
-            experiment.send_servers(client)?;
+            let consistency = experiment.consistency();
+            experiment.system_mut().client_links_mut().disconnect(client, server, consistency);
+            experiment.system_mut().send_servers(client)?;
             // The client has lost a server, so the command had an effect even if it stops no message.
-            experiment.cluster.note_fault_effect(fault_id);
+            experiment.cluster_mut().note_fault_effect(fault_id);
         }
         if was_connected || has_dead_server {
             Ok(())
@@ -76,20 +77,21 @@ impl Command for CreateConnection {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let Some([one, other]) = resolve_ends(experiment, statement, [&self.a, &self.b])? else { return Ok(()) };
-        let was_cut = experiment.cluster.mend_both_ways(one, other);
+        let was_cut = experiment.cluster_mut().mend_both_ways(one, other);
         let has_dead_server = warn_of_dead_server(experiment, [one, other])?;
         // Under gossip a client cannot be joined to a dead server.
         if has_dead_server && experiment.consistency() == Consistency::Eventual {
             return Ok(());
         }
         let was_connected = match client_and_server(one, other) {
-            Some((client, server)) => experiment.servers_of(client).contains(&server),
+            Some((client, server)) => experiment.system().servers_of(client).contains(&server),
             // Between two servers or two clients there is only the link, so `was_cut` decides.
             None => true,
         };
         if !was_connected && let Some((client, server)) = client_and_server(one, other) {
-            experiment.client_links.connect(client, server, experiment.consistency());
-            experiment.send_servers(client)?;
+            let consistency = experiment.consistency();
+            experiment.system_mut().client_links_mut().connect(client, server, consistency);
+            experiment.system_mut().send_servers(client)?;
         }
         if has_dead_server || !was_connected || was_cut {
             Ok(())
@@ -125,7 +127,7 @@ fn client_and_server(one: NodeName, other: NodeName) -> Option<(NodeName, NodeNa
 
 /// Warns if a server of the link is dead, because then only the link is changed. Returns whether there is one.
 fn warn_of_dead_server(experiment: &mut Experiment, ends: [NodeName; 2]) -> Result<bool, RunError> {
-    let dead = ends.into_iter().find(|node| node.is_server() && !experiment.cluster.is_alive(*node));
+    let dead = ends.into_iter().find(|node| node.is_server() && !experiment.cluster().is_alive(*node));
     if let Some(server) = dead {
         experiment.warn(&RunWarning::ConnectionOfDead(server))?;
     }

@@ -9,7 +9,6 @@ use splitbrain_script::{CommandInfo, ConsoleForm, ConsoleShape, Servers, argumen
 
 use crate::command::{Command, CommandFacts, ConsoleRequest, LeaderUse, ShownState, Statement, SystemNeed};
 use crate::commands::servers::shown_or_refuse;
-use crate::inspection::inspect;
 use crate::printed_state::printed_leader;
 use crate::printing::{print_each, print_lines};
 use crate::roles::resolve_targets;
@@ -55,12 +54,12 @@ impl Command for Nominate {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
-            if !experiment.cluster.is_alive(server) {
+            if !experiment.cluster().is_alive(server) {
                 experiment.refuse(&RunWarning::NomineeDead(server))?;
-            } else if experiment.cluster.reported_status(server).role == Some(ServerRole::Learner) {
+            } else if experiment.cluster().reported_status(server).role == Some(ServerRole::Learner) {
                 experiment.refuse(&RunWarning::NomineeIsLearner(server))?;
             } else {
-                experiment.cluster.control(server, &Control::Nominate)?;
+                experiment.cluster_mut().control(server, &Control::Nominate)?;
             }
         }
         Ok(())
@@ -136,13 +135,15 @@ impl Command for PrintRole {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let ReportedStatus { role, term, queued } = experiment.cluster.reported_status(server);
+            let ReportedStatus { role, term, queued } = experiment.cluster().reported_status(server);
             match role {
                 Some(role) => {
                     let line = printed::role(role, term.unwrap_or(0), queued.unwrap_or(0));
                     experiment.print(&format!("{margin}{line}"))
                 }
-                None if experiment.cluster.is_alive(server) => experiment.refuse(&RunWarning::RoleNotReported(server)),
+                None if experiment.cluster().is_alive(server) => {
+                    experiment.refuse(&RunWarning::RoleNotReported(server))
+                }
                 None => experiment.refuse(&RunWarning::RoleOfDead(server)),
             }
         })
@@ -188,7 +189,7 @@ impl Command for PrintLog {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let log = inspect(experiment, server, SimulatedCluster::inspect_log)?;
+            let log = experiment.system_mut().inspect(server, SimulatedCluster::inspect_log)?;
             let log = shown_or_refuse(experiment, server, "log", log)?;
             print_lines(experiment, margin, log.iter().flatten())
         })
@@ -233,7 +234,7 @@ impl Command for PrintQueue {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.server, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let queue = inspect(experiment, server, SimulatedCluster::inspect_queue)?;
+            let queue = experiment.system_mut().inspect(server, SimulatedCluster::inspect_queue)?;
             let queue = shown_or_refuse(experiment, server, "queue", queue)?;
             print_lines(experiment, margin, queue.iter().flatten())
         })

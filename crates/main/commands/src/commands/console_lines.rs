@@ -5,9 +5,10 @@ use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::store::Operation;
 use splitbrain_orchestrator::{ConsoleDescription, ConsoleLine, RunError, StartLine, SystemPart};
 use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, Duration, SourceSpan, Text, arguments};
+use splitbrain_system::{Settings, fill_in_pattern};
 
 use crate::command::{Command, CommandFacts, Statement};
-use crate::state::{Experiment, Settings, fill_in_pattern};
+use crate::state::Experiment;
 
 arguments! {
     /// `console PART "LINE" [ok="REGEX"] [entry="REGEX"] [missing="REGEX"] [mismatch="REGEX"] [refused="REGEX"]
@@ -226,7 +227,7 @@ impl Command for DescribeConsole {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let spec = experiment.settings.server_program.spec_mut().expect("the line follows `run`");
+        let spec = experiment.settings_mut().server_program.spec_mut().expect("the line follows `run`");
         spec.describe_console(self.description());
         Ok(())
     }

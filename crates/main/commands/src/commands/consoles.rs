@@ -37,14 +37,14 @@ impl Command for TypeLine {
         experiment.recheck_outputs()?;
         for node in resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::runs_program)? {
             // Even if the line is dropped, earlier output must not count as its response.
-            if let Some(output) = experiment.cluster.console_output(node)? {
+            if let Some(output) = experiment.cluster_mut().console_output(node)? {
                 output.note_own_line();
             }
-            if !experiment.cluster.runs_program(node) {
+            if !experiment.cluster().runs_program(node) {
                 experiment.refuse(&RunWarning::InputForExited(node))?;
-            } else if experiment.cluster.is_paused(node) {
+            } else if experiment.cluster().is_paused(node) {
                 experiment.refuse(&RunWarning::InputForPaused(node))?;
-            } else if !experiment.cluster.type_line(node, &self.text)? {
+            } else if !experiment.cluster_mut().type_line(node, &self.text)? {
                 experiment.note_failure();
                 experiment.report_failure(&CommandFailure::NoConsole(node))?;
             }

@@ -10,11 +10,12 @@ use splitbrain_script::{
     Actions, CallNumber, Choice, Choices, CommandInfo, Diagnostic, SendingPoint, Servers, SourceSpan, Target,
     WhenCondition, arguments,
 };
+use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, ScriptedFault, Statement};
 use crate::execution::handle_node_exits;
 use crate::roles::{resolve_roles, resolve_targets};
-use crate::state::{Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{CrashAtCall, RunError, SimulatedCluster};
 
 arguments! {
@@ -103,7 +104,7 @@ impl Command for Crash {
         };
         for server in roles.nodes_of_all(&self.servers) {
             let is_at_call = matches!(self.point, Some(CrashSchedule::AtCall(_)));
-            let at_call = if is_at_call { experiment.cluster.take_crash_at_call(server) } else { None };
+            let at_call = if is_at_call { experiment.cluster_mut().take_crash_at_call(server) } else { None };
             // The call came during an earlier command, so the server has crashed already.
             if let Some(CrashAtCall { call, happened_at: Some(actual), .. }) = at_call {
                 if actual != call {
@@ -111,12 +112,13 @@ impl Command for Crash {
                 }
                 continue;
             }
-            if scheduled.is_none() && !experiment.cluster.is_alive(server) {
+            if scheduled.is_none() && !experiment.cluster().is_alive(server) {
                 experiment.refuse(&RunWarning::AlreadyDead(server))?;
-            } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
+            } else if let Some(failure) = self.obstacle(experiment.cluster(), server) {
                 experiment.report_failure(&failure)?;
             } else if let Some(point) = &scheduled {
-                let replaced = experiment.cluster.schedule_crash(server, point.clone(), line, experiment.is_optional());
+                let is_optional = experiment.is_optional();
+                let replaced = experiment.cluster_mut().schedule_crash(server, point.clone(), line, is_optional);
                 experiment.warn_of_unused(replaced)?;
             } else {
                 crash_now(experiment, server, at_call)?;
@@ -194,20 +196,20 @@ fn crash_now(experiment: &mut Experiment, server: NodeName, missed: Option<Crash
         note_missed_call(experiment, crash)?;
     }
     // A program that writes outside its data directory loses nothing, so the crash would test less than it seems to.
-    if experiment.cluster.has_program_disk(server)
-        && experiment.cluster.disk_calls(server) == 0
+    if experiment.cluster().has_program_disk(server)
+        && experiment.cluster().disk_calls(server) == 0
         && !is_stateless(experiment, server)
     {
         experiment.warn(&RunWarning::NoDiskCalls(server))?;
     }
-    experiment.cluster.die(server, Death::Crashed)?;
+    experiment.cluster_mut().die(server, Death::Crashed)?;
     handle_node_exits(experiment)
 }
 
 /// Prepares the crash of a server that has not reached its call. The crash just after the last call needs no warning.
 fn note_missed_call(experiment: &mut Experiment, crash: CrashAtCall) -> Result<(), RunError> {
-    experiment.cluster.choose_crash_outcome(crash.server, crash.outcome);
-    let calls = experiment.cluster.disk_calls(crash.server);
+    experiment.cluster_mut().choose_crash_outcome(crash.server, crash.outcome);
+    let calls = experiment.cluster().disk_calls(crash.server);
     match crash.call.cmp(&(calls + 1)) {
         Ordering::Less => experiment.warn(&RunWarning::CallPassed(crash.server, crash.call)),
         Ordering::Equal => Ok(()),
@@ -217,7 +219,7 @@ fn note_missed_call(experiment: &mut Experiment, crash: CrashAtCall) -> Result<(
 
 fn cancel_crashes(experiment: &mut Experiment, statement: &Statement, servers: &[Target]) -> Result<(), RunError> {
     for server in resolve_targets(experiment, statement, servers, SimulatedCluster::has_pending_crash)? {
-        if !experiment.cluster.cancel_crash(server) {
+        if !experiment.cluster_mut().cancel_crash(server) {
             experiment.refuse(&RunWarning::NoPendingCrash(server))?;
         }
     }
@@ -226,6 +228,6 @@ fn cancel_crashes(experiment: &mut Experiment, statement: &Statement, servers: &
 
 /// Returns whether a server belongs to a named service whose `run` line gives it no data directory.
 fn is_stateless(experiment: &Experiment, server: NodeName) -> bool {
-    let Some(spec) = experiment.cluster.spec_of(server) else { return false };
-    experiment.settings.services.of(server).is_some() && !spec.templates().any(|text| text.contains("{data}"))
+    let Some(spec) = experiment.cluster().spec_of(server) else { return false };
+    experiment.settings().services.of(server).is_some() && !spec.templates().any(|text| text.contains("{data}"))
 }

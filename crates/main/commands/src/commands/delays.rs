@@ -4,10 +4,11 @@ use splitbrain_core::base::Span;
 use splitbrain_core::fault::{Delay, DeliveryOrder, Distribution, LinkFault};
 use splitbrain_core::wording::UnchangedLink;
 use splitbrain_script::{Choice, Choices, CommandInfo, Duration, LinkSelector, MessageSelector, Rate, arguments};
+use splitbrain_system::Settings;
 
 use crate::command::{Command, Statement};
 use crate::commands::messages::set_fault;
-use crate::state::{Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
 arguments! {
@@ -105,7 +106,7 @@ impl Command for SetDelay {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        self.note_delay(&mut experiment.settings);
+        self.note_delay(experiment.settings_mut());
         set_fault(experiment, statement, &self.messages, UnchangedLink::Same, LinkFault::Delay(self.link_delay()))
     }
 

@@ -7,11 +7,12 @@ use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Diagnostic, Duration, Number, Servers, SourceSpan, Target, Text, arguments,
 };
+use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, ScriptedFault, Statement};
 use crate::commands::delays::NoLookahead;
 use crate::roles::{Eligible, resolve_targets};
-use crate::state::{Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 arguments! {
@@ -100,18 +101,18 @@ impl Command for Disk {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        self.note_delay(&mut experiment.settings);
+        self.note_delay(experiment.settings_mut());
         let Some(fault) = self.injected() else { return self.sync(experiment, statement) };
         let eligible: Eligible =
             if fault == DiskFault::Wipe { |cluster, server| !cluster.runs_program(server) } else { |_, _| true };
         for server in resolve_targets(experiment, statement, &self.servers, eligible)? {
-            if fault == DiskFault::Wipe && experiment.cluster.runs_program(server) {
+            if fault == DiskFault::Wipe && experiment.cluster().runs_program(server) {
                 experiment.refuse(&RunWarning::StillAlive(server))?;
-            } else if let Some(failure) = self.obstacle(&experiment.cluster, server) {
+            } else if let Some(failure) = self.obstacle(experiment.cluster(), server) {
                 experiment.report_failure(&failure)?;
             } else {
                 let is_optional = experiment.is_optional();
-                let cluster = &mut experiment.cluster;
+                let cluster = experiment.cluster_mut();
                 let line = statement.place.line;
                 let mut unused = match &self.file {
                     Some(file) => cluster.set_file_fault(server, fault, &FilePattern(file.clone()), line)?,
@@ -181,9 +182,9 @@ impl Disk {
 
     fn sync(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for server in resolve_targets(experiment, statement, &self.servers, |_, _| true)? {
-            match self.obstacle(&experiment.cluster, server) {
+            match self.obstacle(experiment.cluster(), server) {
                 Some(failure) => experiment.report_failure(&failure)?,
-                None => experiment.cluster.sync_disk(server)?,
+                None => experiment.cluster_mut().sync_disk(server)?,
             }
         }
         Ok(())

@@ -4,11 +4,12 @@ use std::{io, slice};
 
 use splitbrain_core::base::{Span, SystemError};
 use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Phase, SingleNode, SourceSpan, arguments};
+use splitbrain_system::{CommandSpec, Settings, StartedCommands};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::commands::programs::start_at_each;
 use crate::placeholders::check_placeholder_spelling;
-use crate::state::{CommandSpec, Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{CommandKind, RunError};
 
 const DEFAULT_LIMIT: Span = Span::seconds(600);
@@ -38,15 +39,10 @@ impl Command for Drive {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        check_virtual_time(experiment)?;
-        let limit = self.time.unwrap_or(DEFAULT_LIMIT);
-        let spec = CommandSpec { words: &self.command, kind: CommandKind::Driver, limit };
-        experiment.started_test = Some(start_at_each(experiment, statement, slice::from_ref(&self.node), spec)?);
-        Ok(())
+    fn run(&self, _: &mut Experiment, _: &Statement) -> Result<(), RunError> {
+        unreachable!("the runner starts the test, because it executes its orders")
     }
 
-    /// The orders are unknown, so all that a command may need must be in place from the start.
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_disks = true;
         settings.may_fail_reads = true;
@@ -69,12 +65,22 @@ impl Command for Drive {
     }
 }
 
+impl Drive {
+    /// Starts the test.
+    pub fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
+        check_virtual_time(experiment)?;
+        let limit = self.time.unwrap_or(DEFAULT_LIMIT);
+        let spec = CommandSpec { words: &self.command, kind: CommandKind::Driver, limit };
+        start_at_each(experiment, statement, slice::from_ref(&self.node), spec)
+    }
+}
+
 /// Only a supervisor has an endpoint.
 fn check_virtual_time(experiment: &Experiment) -> Result<(), SystemError> {
-    if !experiment.cluster.goes_by_wall_clock() {
+    if !experiment.cluster().goes_by_wall_clock() {
         return Ok(());
     }
-    let missing = experiment.cluster.missing_supervisor();
+    let missing = experiment.cluster().missing_supervisor();
     let remedy = missing.as_deref().unwrap_or("run the script with `--time virtual`");
     Err(SystemError {
         attempt: "run a test with `drive`".to_owned(),

@@ -3,11 +3,11 @@
 use splitbrain_core::base::{NodeName, limits};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::assertion::without_sdk_banner;
+use splitbrain_system::{CommandEnd, CommandSpec, EndedCommand, Inspected, StartedCommands};
 
 use crate::command::Statement;
 use crate::commands::programs::{SHORTEN_OUTPUT, await_end, report_failure, start_at};
-use crate::inspection::Inspected;
-use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment, StartedCommands};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{CommandKind, RunError};
 
 /// The lines that the command has printed at one server.
@@ -25,10 +25,10 @@ pub fn dump_all(
     let mut dumps = Vec::new();
     let mut tickets = Vec::new();
     for &server in servers {
-        if !experiment.cluster.runs_program(server) {
+        if !experiment.cluster().runs_program(server) {
             dumps.push((server, Inspected::Dead));
-        } else if experiment.cluster.is_paused(server) {
-            experiment.cluster.note_pause_effect(server);
+        } else if experiment.cluster().is_paused(server) {
+            experiment.cluster_mut().note_pause_effect(server);
             dumps.push((server, Inspected::Paused));
         } else if let Some(ticket) = start_at(experiment, server, spec)? {
             tickets.push((server, ticket));
@@ -38,7 +38,7 @@ pub fn dump_all(
     }
     let source = (statement.place.line, statement.canonical_without_may());
     let started =
-        StartedCommands { source, command: words.join(" "), tickets, is_load: experiment.fault_periods.is_open };
+        StartedCommands { source, command: words.join(" "), tickets, is_load: experiment.faults().is_in_period };
     let mut are_empty = true;
     for &(server, ticket) in &started.tickets {
         let ended = await_end(experiment, ticket)?;

@@ -17,11 +17,12 @@ use splitbrain_script::{
     Claim, ClaimSense, CommandInfo, Diagnostic, Duration, Expectation, Phase, PrintedPart, Role, SourceSpan, Target,
     Text, arguments,
 };
+use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, LeaderUse, NodeNeeds, Statement, SystemNeed};
 use crate::commands::expectations::state_claims::{is_about_each, part_of};
 use crate::placeholders::{check_placeholder_spelling, refuse_round_placeholder};
-use crate::state::{Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
 /// The forms of a condition, each with its meaning.

@@ -2,11 +2,11 @@
 
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_script::{CommandInfo, Nested, Phase, arguments};
+use splitbrain_system::{first_lines, quoted};
 
 use crate::command::{Command, Statement};
 use crate::commands::verification::Verify;
 use crate::execution::{execute, handle_node_exits};
-use crate::inspection::{first_lines, quoted};
 use crate::judge::CheckOutcome;
 use crate::state::{ExpectedFailure, Experiment, Requirement};
 use splitbrain_orchestrator::RunError;
@@ -92,7 +92,7 @@ fn run_required(experiment: &mut Experiment, statement: &Statement) -> Result<()
     let command = statement.nested();
     if let Some(name) = command.action.facts().starts_operation {
         execute(experiment, command)?;
-        experiment.operations.requirements.insert(name.to_owned(), requirement);
+        experiment.operations_mut().requirements.insert(name.to_owned(), requirement);
         return Ok(());
     }
     require(experiment, Some(&requirement), |experiment| execute(experiment, command))
@@ -110,17 +110,13 @@ pub fn require(
     let Some(requirement) = requirement else { return report(experiment) };
     let report = |experiment: &mut Experiment| report(experiment).and_then(|()| handle_node_exits(experiment));
     // `! await` may report an operation that has a requirement of its own.
-    let outer = experiment.reports.expected_failure.take();
-    let result = if requirement.must_succeed {
-        require_success(experiment, requirement, report)
-    } else {
-        require_failure(experiment, requirement, report)
-    };
-    experiment.reports.expected_failure = outer;
-    if experiment.reports.has_failed {
-        experiment.note_failure();
-    }
-    result
+    experiment.outside_negation(|experiment| {
+        if requirement.must_succeed {
+            require_success(experiment, requirement, report)
+        } else {
+            require_failure(experiment, requirement, report)
+        }
+    })
 }
 
 fn require_success(
@@ -128,18 +124,12 @@ fn require_success(
     requirement: &Requirement,
     report: impl FnOnce(&mut Experiment) -> Result<(), RunError>,
 ) -> Result<(), RunError> {
-    // Forgets the failures of earlier commands.
-    experiment.reports.has_failed = false;
-    let earlier_results = experiment.judge.results();
-    let outer = std::mem::replace(&mut experiment.reports.expects_success, true);
-    let result = report(experiment);
-    experiment.reports.expects_success = outer;
-    result?;
-    if experiment.reports.has_failed {
+    let earlier_results = experiment.judge().results();
+    if experiment.expecting_success(report)? {
         return experiment.conclude("must", CommandFailure::DidNotSucceed(quoted(&requirement.command)).into());
     }
     // A command such as `exec` is a check itself, and must not count twice.
-    if experiment.judge.results() > earlier_results {
+    if experiment.judge().results() > earlier_results {
         return Ok(());
     }
     experiment.conclude("must", CheckOutcome::held_for(1, "successful command"))
@@ -150,12 +140,7 @@ fn require_failure(
     requirement: &Requirement,
     report: impl FnOnce(&mut Experiment) -> Result<(), RunError>,
 ) -> Result<(), RunError> {
-    experiment.reports.has_failed = false;
-    experiment.reports.expected_failure = Some(ExpectedFailure { phase: requirement.phase, ..Default::default() });
-    let result = report(experiment);
-    let ExpectedFailure { has_failed, shown, lines, .. } =
-        experiment.reports.expected_failure.take().expect("set above");
-    result?;
+    let ExpectedFailure { has_failed, shown, lines, .. } = experiment.expecting_failure(requirement.phase, report)?;
     if has_failed {
         return experiment.conclude("!", CheckOutcome::held_for(1, "failed command"));
     }

@@ -54,16 +54,16 @@ impl Command for MarkFaults {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         // The last two cases occur only at the prompt, where no whole script is checked.
-        match (self.period, experiment.fault_periods.is_open) {
+        match (self.period, experiment.faults().is_in_period) {
             (FaultMark::For(time), false) => return wait(experiment, time),
             (FaultMark::Begin, false) => {
-                experiment.fault_periods.is_open = true;
-                experiment.node_commands.rounds += 1;
-                experiment.cluster.begin_fault_period();
+                experiment.faults_mut().is_in_period = true;
+                experiment.system_mut().node_commands_mut().rounds += 1;
+                experiment.cluster_mut().begin_fault_period();
             }
             (FaultMark::End, true) => {
                 recover_from_intercepts(experiment)?;
-                experiment.fault_periods.is_open = false;
+                experiment.faults_mut().is_in_period = false;
             }
             (FaultMark::For(_) | FaultMark::Begin, true) => experiment.refuse(&RunWarning::FaultPeriodOpen)?,
             (FaultMark::End, false) => experiment.refuse(&RunWarning::NoFaultPeriod)?,

@@ -5,16 +5,16 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::last_output;
 use splitbrain_orchestrator::{CommandKind, RunError};
 use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Phase, SingleNode, SourceSpan, arguments};
+use splitbrain_system::{CommandEnd, CommandSpec, EndedCommand, quoted};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::commands::intercepts::finish_intercepts;
 use crate::commands::programs::run_at;
 use crate::execution::wait;
-use crate::inspection::quoted;
 use crate::judge::{CheckOutcome, FailureDetails};
 use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_targets;
-use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment, HealthCheck};
+use crate::state::{Experiment, HealthCheck};
 
 /// After a long partition, TCP alone may wait for two minutes.
 const DEFAULT_LIMIT: Span = Span::seconds(180);
@@ -48,7 +48,7 @@ impl Command for AddHealthCheck {
         let Some(&node) = nodes.first() else { return Ok(()) };
         let limit = self.time.unwrap_or(DEFAULT_LIMIT);
         let check = HealthCheck { node, words: self.command.clone(), limit, origin: experiment.current().cloned() };
-        experiment.health_checks.push(check.clone());
+        experiment.health_checks_mut().add(check.clone());
         let outcome = await_health(experiment, &check)?;
         experiment.conclude("healthcheck", outcome)
     }
@@ -71,7 +71,9 @@ impl Command for AddHealthCheck {
 /// Waits for the end of the faults at calls, and checks that the servers have recovered from them.
 pub fn recover_from_intercepts(experiment: &mut Experiment) -> Result<(), RunError> {
     finish_intercepts(experiment)?;
-    if !std::mem::take(&mut experiment.intercepts.needs_health_check) || experiment.health_checks.is_empty() {
+    if !std::mem::take(&mut experiment.intercepts_mut().needs_health_check)
+        || experiment.health_checks().all().is_empty()
+    {
         return Ok(());
     }
     if experiment.current().is_some() {
@@ -79,7 +81,7 @@ pub fn recover_from_intercepts(experiment: &mut Experiment) -> Result<(), RunErr
         return experiment.conclude("probe", outcome);
     }
     // The end of the script has no line that a failure could name.
-    for check in experiment.health_checks.clone() {
+    for check in experiment.health_checks().all().to_vec() {
         experiment.on_behalf_of(check.origin.clone(), |experiment| {
             let outcome = await_health(experiment, &check)?;
             experiment.conclude("probe", outcome)
@@ -90,18 +92,19 @@ pub fn recover_from_intercepts(experiment: &mut Experiment) -> Result<(), RunErr
 
 /// Repeats the health checks of the script, until one does not pass. `limit` replaces their own limits.
 pub fn repeat_health_checks(experiment: &mut Experiment, limit: Option<Span>) -> Result<CheckOutcome, RunError> {
-    for check in experiment.health_checks.clone() {
+    for check in experiment.health_checks().all().to_vec() {
         let outcome = await_health(experiment, &HealthCheck { limit: limit.unwrap_or(check.limit), ..check })?;
-        experiment.is_unhealthy = !matches!(outcome, CheckOutcome::Held(_));
-        if experiment.is_unhealthy {
+        let has_passed = matches!(outcome, CheckOutcome::Held(_));
+        experiment.health_checks_mut().note_repetition(has_passed);
+        if !has_passed {
             return Ok(outcome);
         }
     }
-    Ok(CheckOutcome::held_for(experiment.health_checks.len(), "health check"))
+    Ok(CheckOutcome::held_for(experiment.health_checks().all().len(), "health check"))
 }
 
 fn await_health(experiment: &mut Experiment, check: &HealthCheck) -> Result<CheckOutcome, RunError> {
-    let begin = experiment.cluster.now();
+    let begin = experiment.cluster().now();
 
     loop {
         let spec = CommandSpec { words: &check.words, kind: CommandKind::Plain, limit: ATTEMPT_LIMIT.min(check.limit) };
@@ -111,8 +114,8 @@ fn await_health(experiment: &mut Experiment, check: &HealthCheck) -> Result<Chec
         if ended.end == CommandEnd::Exited(0) {
             return Ok(CheckOutcome::held_for(1, "health check"));
         }
-        let now = experiment.cluster.now();
-        let deadline = experiment.intercepts.postponed(begin, begin + check.limit);
+        let now = experiment.cluster().now();
+        let deadline = experiment.intercepts().postponed(begin, begin + check.limit);
         if now >= deadline || ended.was_not_found() {
             return Ok(failure(experiment, check, &ended).into());
         }
@@ -123,7 +126,7 @@ fn await_health(experiment: &mut Experiment, check: &HealthCheck) -> Result<Chec
 
 fn failure(experiment: &mut Experiment, check: &HealthCheck, ended: &EndedCommand) -> CommandFailure {
     let command = check.words.join(" ");
-    experiment.reports.details =
-        Some(FailureDetails::of_command(&command, check.node, ended, &experiment.settings.services));
+    let details = FailureDetails::of_command(&command, check.node, ended, &experiment.settings().services);
+    experiment.set_failure_details(details);
     CommandFailure::Unhealthy(quoted(&command), check.node, check.limit, last_output(&ended.tail.text))
 }

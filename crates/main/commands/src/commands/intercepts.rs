@@ -7,13 +7,14 @@ use splitbrain_proxy::ReplyKind;
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Diagnostic, Duration, Nodes, SourceSpan, Text, arguments,
 };
+use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::execution::wait;
 use crate::intercept_fault::InterceptFault;
 use crate::readiness::await_readiness;
 use crate::roles::resolve_roles;
-use crate::state::{Experiment, InterceptCommand, Settings};
+use crate::state::{Experiment, InterceptCommand};
 
 arguments! {
     /// `intercept CALLERS CALLEES "CALL" FAULT [for TIME] [nth=N] [reply=KIND]`
@@ -83,9 +84,10 @@ impl Command for Intercept {
             return experiment.report(Finding::new(Code::InterceptImpossible, obstacle));
         }
         let duration = self.time.or(fault.duration).unwrap_or_default();
-        experiment.cluster.set_call_trap(experiment.intercepts.commands.len(), trap);
+        let id = experiment.intercepts().commands.len();
+        experiment.cluster_mut().set_call_trap(id, trap);
         let is_optional = experiment.is_optional();
-        experiment.intercepts.commands.push(InterceptCommand {
+        experiment.intercepts_mut().commands.push(InterceptCommand {
             line: statement.place.line,
             is_optional,
             fault,
@@ -118,7 +120,7 @@ impl Command for Intercept {
 
 impl Intercept {
     fn obstacle(&self, experiment: &Experiment, trap: &CallTrap) -> Option<String> {
-        if experiment.cluster.goes_by_wall_clock() {
+        if experiment.cluster().goes_by_wall_clock() {
             return Some("`intercept` needs virtual time, but this run uses real time; see `master doctor`".to_owned());
         }
         let victims: &[NodeName] = match trap.victim? {
@@ -133,9 +135,9 @@ impl Intercept {
 /// Lets time pass until the programs have had their time to recover from all faults at calls. Then cancels the others.
 pub fn finish_intercepts(experiment: &mut Experiment) -> Result<(), RunError> {
     // A call during the recovery may trigger another fault.
-    while experiment.cluster.now() < experiment.intercepts.recovered_at {
-        wait(experiment, experiment.intercepts.recovered_at - experiment.cluster.now())?;
+    while experiment.cluster().now() < experiment.intercepts().recovered_at {
+        wait(experiment, experiment.intercepts().recovered_at - experiment.cluster().now())?;
     }
     experiment.cancel_intercepts()?;
-    if experiment.cluster.has_trapped_call() { await_readiness(experiment, None) } else { Ok(()) }
+    if experiment.cluster().has_trapped_call() { await_readiness(experiment, None) } else { Ok(()) }
 }

@@ -5,14 +5,13 @@ use splitbrain_core::wire::ServerRole;
 use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Servers, SourceSpan, arguments};
+use splitbrain_system::{CommandEnd, CommandSpec, EndedCommand, Inspected, SampledRole};
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::commands::programs::{not_found, run_at};
-use crate::inspection::Inspected;
 use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_option;
-use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment};
-use crate::system::{SampledRole, read_roles};
+use crate::state::Experiment;
 
 arguments! {
     /// `role "COMMAND" [of=SERVERS]`
@@ -37,8 +36,8 @@ impl Command for FindLeader {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        experiment.settings.role_servers = resolve_option(experiment, statement, self.servers.as_deref())?;
-        experiment.settings.leader_command = Some(self.command.clone());
+        experiment.settings_mut().role_servers = resolve_option(experiment, statement, self.servers.as_deref())?;
+        experiment.settings_mut().leader_command = Some(self.command.clone());
         Ok(())
     }
 
@@ -59,20 +58,20 @@ impl Command for FindLeader {
 
 /// Finds out which servers lead, by asking every server that is alive and not paused. Does nothing if they cannot be asked.
 pub fn detect_leader(experiment: &mut Experiment) -> Result<(), RunError> {
-    if !experiment.settings.polls_leader() {
+    if !experiment.settings().polls_leader() {
         return Ok(());
     }
-    experiment.unknown_roles.clear();
+    experiment.roles_mut().unknown.clear();
     let (servers, others): (Vec<_>, Vec<_>) =
-        experiment.servers().into_iter().partition(|server| experiment.settings.has_role(*server));
+        experiment.system().servers().into_iter().partition(|server| experiment.settings().has_role(*server));
     for server in others {
         // An earlier `role` may have found the leader of another service.
-        if experiment.cluster.reported_status(server).role == Some(ServerRole::Leader) {
-            experiment.cluster.note_role(server, ServerRole::Follower, None);
+        if experiment.cluster().reported_status(server).role == Some(ServerRole::Leader) {
+            experiment.cluster_mut().note_role(server, ServerRole::Follower, None);
         }
     }
-    match experiment.settings.leader_command.clone() {
-        Some(command) if !experiment.settings.asks_adapter_for_role() => run_at_each(experiment, &servers, &command)?,
+    match experiment.settings().leader_command.clone() {
+        Some(command) if !experiment.settings().asks_adapter_for_role() => run_at_each(experiment, &servers, &command)?,
         Some(_) | None => ask_each(experiment, servers)?,
     }
     prefer_addressed_leader(experiment);
@@ -85,15 +84,19 @@ fn prefer_connected_leader(experiment: &mut Experiment) {
     if experiment.consistency() != Consistency::Consensus {
         return;
     }
-    let cluster = &experiment.cluster;
+    let cluster = experiment.cluster();
     let leads = |server: &NodeName| cluster.reported_status(*server).role == Some(ServerRole::Leader);
-    let preferred =
-        experiment.replicas().into_iter().filter(leads).rfind(|server| experiment.reaches_majority(*server));
-    experiment.cluster.prefer_leader(preferred);
+    let preferred = experiment
+        .system()
+        .replicas()
+        .into_iter()
+        .filter(leads)
+        .rfind(|server| experiment.system().reaches_majority(*server));
+    experiment.cluster_mut().prefer_leader(preferred);
 }
 
 fn can_be_asked(experiment: &Experiment, server: NodeName) -> bool {
-    experiment.cluster.runs_program(server) && !experiment.cluster.is_paused(server)
+    experiment.cluster().runs_program(server) && !experiment.cluster().is_paused(server)
 }
 
 /// Runs the command of `role` at one server after the other.
@@ -109,12 +112,16 @@ fn run_at_each(experiment: &mut Experiment, servers: &[NodeName], command: &[Str
         }
         let has_exited = ended.as_ref().is_some_and(|ended| matches!(ended.end, CommandEnd::Exited(_)));
         if !has_exited {
-            experiment.unknown_roles.insert(server);
+            experiment.roles_mut().unknown.insert(server);
         }
         let leads = ended.is_some_and(|ended| ended.end == CommandEnd::Exited(0));
         // Time has passed while the command ran, so the server may have died.
-        if experiment.cluster.runs_program(server) {
-            experiment.cluster.note_role(server, if leads { ServerRole::Leader } else { ServerRole::Follower }, None);
+        if experiment.cluster().runs_program(server) {
+            experiment.cluster_mut().note_role(
+                server,
+                if leads { ServerRole::Leader } else { ServerRole::Follower },
+                None,
+            );
         }
     }
     Ok(())
@@ -123,17 +130,17 @@ fn run_at_each(experiment: &mut Experiment, servers: &[NodeName], command: &[Str
 /// Asks the gateway, the adapter or the console of each server. One that does not reply does not lead.
 fn ask_each(experiment: &mut Experiment, mut servers: Vec<NodeName>) -> Result<(), RunError> {
     servers.retain(|server| can_be_asked(experiment, *server));
-    for (server, reply) in read_roles(experiment, &servers)? {
+    for (server, reply) in experiment.client().read_roles(&servers)? {
         let SampledRole { role, term } = match reply {
             Inspected::Shown(role) => role,
             Inspected::Failed(_) => {
-                experiment.unknown_roles.insert(server);
+                experiment.roles_mut().unknown.insert(server);
                 SampledRole { role: ServerRole::Follower, term: None }
             }
             Inspected::NotShown | Inspected::Paused | Inspected::Dead => continue,
         };
-        if experiment.cluster.runs_program(server) {
-            experiment.cluster.note_role(server, role, term);
+        if experiment.cluster().runs_program(server) {
+            experiment.cluster_mut().note_role(server, role, term);
         }
     }
     Ok(())
@@ -142,13 +149,13 @@ fn ask_each(experiment: &mut Experiment, mut servers: Vec<NodeName>) -> Result<(
 /// Lets only servers that take requests lead, if one of them does. The command may succeed by accident beside another
 /// program. Those servers are asked all the same, because they may be the database behind a proxy.
 fn prefer_addressed_leader(experiment: &mut Experiment) {
-    let mut leaders = experiment.servers();
-    leaders.retain(|server| experiment.cluster.reported_status(*server).role == Some(ServerRole::Leader));
+    let mut leaders = experiment.system().servers();
+    leaders.retain(|server| experiment.cluster().reported_status(*server).role == Some(ServerRole::Leader));
     let (addressed, others): (Vec<_>, Vec<_>) =
-        leaders.into_iter().partition(|server| experiment.takes(*server, RequestKinds::KeyValue));
+        leaders.into_iter().partition(|server| experiment.system().takes(*server, RequestKinds::KeyValue));
     if !addressed.is_empty() {
         for server in others {
-            experiment.cluster.note_role(server, ServerRole::Follower, None);
+            experiment.cluster_mut().note_role(server, ServerRole::Follower, None);
         }
     }
 }

@@ -30,13 +30,13 @@ pub(super) fn change_links(
     if let Some(console) = &statement.console {
         warn_of_dead_server(experiment, console.name)?;
     }
-    let cluster = &experiment.cluster;
+    let cluster = experiment.cluster();
     let mut directed = links.directed(&cluster.linked_names(), |target| roles.nodes_of(target));
     directed.retain(|(from, to)| cluster.have_link(*from, *to));
     if !directed.iter().any(|link| cluster.is_configurable(*link)) {
         return experiment.refuse(&RunWarning::NoSuchLink);
     }
-    let changed = change(&mut experiment.cluster, &directed)?;
+    let changed = change(experiment.cluster_mut(), &directed)?;
     if changed > 0 {
         return Ok(());
     }
@@ -48,7 +48,7 @@ pub(super) fn change_links(
 
 /// Warns that a server is dead, because changing its links does not restart it.
 fn warn_of_dead_server(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
-    if experiment.cluster.is_alive(server) {
+    if experiment.cluster().is_alive(server) {
         return Ok(());
     }
     experiment.warn(&RunWarning::LinksOfDead(server))
@@ -159,9 +159,9 @@ impl Command for Connect {
         let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
         let but = roles.nodes_of_all(self.but.as_deref().unwrap_or_default());
         warn_of_dead_server(experiment, server)?;
-        for other in experiment.servers() {
+        for other in experiment.system().servers() {
             if other != server && !but.contains(&other) {
-                experiment.cluster.mend_both_ways(server, other);
+                experiment.cluster_mut().mend_both_ways(server, other);
             }
         }
         // The course defines `reconnect 2 3` as being connected to all servers except 2 and 3.
@@ -169,7 +169,7 @@ impl Command for Connect {
             let excluded = but.into_iter().filter(|other| *other != server);
             let links: Vec<_> = excluded.flat_map(|other| both_ways(server, other)).collect();
             let fault_id = experiment.fault_id(statement);
-            experiment.cluster.cut(&links, fault_id)?;
+            experiment.cluster_mut().cut(&links, fault_id)?;
         }
         Ok(())
     }
@@ -200,14 +200,14 @@ impl Command for Isolate {
         let fault_id = experiment.fault_id(statement);
         let nodes = resolve_targets(experiment, statement, &self.nodes, |_, _| true)?;
         let mut links = BTreeSet::new();
-        for other in experiment.cluster.linked_names() {
+        for other in experiment.cluster().linked_names() {
             for &node in &nodes {
-                if experiment.cluster.have_link(node, other) {
+                if experiment.cluster().have_link(node, other) {
                     links.extend(both_ways(node, other));
                 }
             }
         }
-        let newly_cut = experiment.cluster.cut(&Vec::from_iter(links), fault_id)?;
+        let newly_cut = experiment.cluster_mut().cut(&Vec::from_iter(links), fault_id)?;
         if newly_cut == 0 && !nodes.is_empty() {
             experiment.refuse(&RunWarning::AlreadyIsolated(nodes.into_iter().collect()))?;
         }
@@ -250,18 +250,18 @@ impl Command for PrintBrokenLinks {
 }
 
 fn print_broken_links(experiment: &mut Experiment, node: NodeName, margin: &str) -> Result<(), RunError> {
-    for other in experiment.cluster.node_names() {
-        if !experiment.cluster.is_listed((node, other)) {
+    for other in experiment.cluster().node_names() {
+        if !experiment.cluster().is_listed((node, other)) {
             continue;
         }
-        let cluster = &experiment.cluster;
+        let cluster = experiment.cluster();
         let broken = match (cluster.is_cut_one_way((node, other)), cluster.is_cut_one_way((other, node))) {
             (false, false) => continue,
             (true, true) => CutDirection::Both,
             (true, false) => CutDirection::Outgoing,
             (false, true) => CutDirection::Incoming,
         };
-        let link = experiment.settings.services.describe(|| printed::cut_link(node, other, broken));
+        let link = experiment.settings().services.describe(|| printed::cut_link(node, other, broken));
         experiment.print(&format!("{margin}{link}"))?;
     }
     Ok(())

@@ -57,9 +57,9 @@ impl Command for SetLoad {
         if let Some(outcome) = obstacle(experiment, servers.as_deref()) {
             return experiment.report_outcome("load", outcome);
         }
-        let now = experiment.cluster.now();
+        let now = experiment.cluster().now();
         let timeout = request_timeout(experiment);
-        experiment.workloads.running.as_mut().expect("it runs").set_load(self.rate, servers, timeout, now);
+        experiment.workloads_mut().running.as_mut().expect("it runs").set_load(self.rate, servers, timeout, now);
         Ok(())
     }
 
@@ -73,7 +73,7 @@ impl Command for SetLoad {
 
 /// Returns why no requests can be sent, unless a workload runs and has clients of the servers that `of` selects.
 fn obstacle(experiment: &Experiment, servers: Option<&[NodeName]>) -> Option<CheckOutcome> {
-    let Some(addressed) = experiment.workloads.running.as_ref().map(|run| run.servers()) else {
+    let Some(addressed) = experiment.workloads().running.as_ref().map(|run| run.servers()) else {
         return Some(CommandFailure::NoRunningWorkload.into());
     };
     let servers = servers?;
@@ -87,7 +87,7 @@ fn obstacle(experiment: &Experiment, servers: Option<&[NodeName]>) -> Option<Che
 /// Returns how long a client waits for a response. Slow disks do not count, because a search does not know its later
 /// lines.
 fn request_timeout(experiment: &Experiment) -> Span {
-    Pace::timeout_for(experiment.settings.largest_link_delay)
+    Pace::timeout_for(experiment.settings().largest_link_delay)
 }
 
 arguments! {
@@ -153,11 +153,11 @@ impl Command for ProbeService {
             };
             return experiment.conclude("probe", outcome);
         }
-        if !experiment.health_checks.is_empty() && self.servers.is_none() {
-            experiment.intercepts.needs_health_check = false;
+        if !experiment.health_checks().all().is_empty() && self.servers.is_none() {
+            experiment.intercepts_mut().needs_health_check = false;
             let outcome = repeat_health_checks(experiment, self.time)?;
             experiment.conclude("probe", outcome)?;
-            if experiment.workloads.running.is_none() && self.each.is_none() {
+            if experiment.workloads().running.is_none() && self.each.is_none() {
                 return Ok(());
             }
         }
@@ -184,7 +184,7 @@ impl ProbeService {
         let outcome = match await_service(experiment, &goal, limit)? {
             Some(missing) => CheckOutcome::Violated(describe_outage(experiment, &goal, missing, limit)),
             None => {
-                experiment.judge.note_pass("liveness");
+                experiment.judge_mut().note_pass("liveness");
                 // The end of the workload decides whether the responses were right.
                 CheckOutcome::held_for(count_ended(experiment) - earlier_requests, "request").insufficient()
             }
@@ -195,7 +195,7 @@ impl ProbeService {
 
 /// Returns how many requests of the running workload have ended.
 fn count_ended(experiment: &Experiment) -> usize {
-    let calls = experiment.workloads.running.iter().flat_map(|run| &run.operations);
+    let calls = experiment.workloads().running.iter().flat_map(|run| &run.operations);
     calls.filter(|call| call.ended.is_some()).count()
 }
 
@@ -205,9 +205,9 @@ pub fn await_service(
     goal: &ServiceGoal,
     limit: Span,
 ) -> Result<Option<MissingService>, RunError> {
-    let begin = experiment.cluster.now();
+    let begin = experiment.cluster().now();
     let longest_timeout = request_timeout(experiment);
-    let run = experiment.workloads.running.as_ref().expect("the caller has checked it");
+    let run = experiment.workloads().running.as_ref().expect("the caller has checked it");
     let first = run.operations.len();
     let servers = goal.servers.clone().unwrap_or_else(|| Vec::from_iter(run.servers()));
     // For each server, the index of its last request, and the number of its requests in this round.
@@ -215,8 +215,8 @@ pub fn await_service(
     let mut next_round = begin;
     let mut seen_moments = None;
     loop {
-        let run = experiment.workloads.running.as_mut().expect("it still runs");
-        let now = experiment.cluster.now();
+        let (run, cluster) = experiment.workload_and_cluster().expect("it still runs");
+        let now = cluster.now();
         let elapsed = now - begin;
         let is_new_round = now >= next_round;
         // Most events end no request.
@@ -238,7 +238,7 @@ pub fn await_service(
                     _ => continue,
                 };
                 let is_needed = missing.iter().any(|service| service.server.is_none_or(|owing| owing == server));
-                if is_needed && let Some(index) = run.probe(&mut experiment.cluster, server, timeout)? {
+                if is_needed && let Some(index) = run.probe(cluster, server, timeout)? {
                     probes.insert(server, (index, sent + 1));
                 }
             }
@@ -260,7 +260,7 @@ fn describe_outage(
     limit: Span,
 ) -> CheckViolation {
     const LOG_LINES: usize = 3;
-    let run = experiment.workloads.running.as_ref().expect("it still runs");
+    let run = experiment.workloads().running.as_ref().expect("it still runs");
     let servers = match (missing.server, &goal.servers) {
         (Some(server), _) => vec![server],
         (None, Some(servers)) => servers.clone(),
@@ -277,8 +277,10 @@ fn describe_outage(
     let mut events = Vec::new();
     let mut has_cause = false;
     for server in servers {
+        let log = experiment.cluster_mut().log_since_start(server);
+        let run = experiment.workloads().running.as_ref().expect("it still runs");
         let state = match run.last_errors.get(&server) {
-            _ if !experiment.cluster.runs_program(server) => "is down".to_owned(),
+            _ if !experiment.cluster().runs_program(server) => "is down".to_owned(),
             Some(error) => format!("responds `{}`", on_one_line(&beginning(error, limits::QUOTED_BYTES))),
             None => "does not respond".to_owned(),
         };
@@ -287,7 +289,6 @@ fn describe_outage(
             has_cause = true;
         }
         evidence += &experiment.render(format_args!("\n  {server} {state}"));
-        let log = experiment.cluster.log_since_start(server);
         for line in &log[log.len().saturating_sub(LOG_LINES)..] {
             evidence += &format!("\n    | {line}");
         }

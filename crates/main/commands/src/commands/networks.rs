@@ -33,7 +33,7 @@ impl Command for Heal {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        experiment.cluster.heal()
+        experiment.cluster_mut().heal()
     }
 }
 
@@ -71,8 +71,8 @@ impl Command for ChangeNetwork {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let NetworkAction::Reset = self.action;
-        experiment.cluster.heal()?;
-        experiment.cluster.reset_pace();
+        experiment.cluster_mut().heal()?;
+        experiment.cluster_mut().reset_pace();
         Ok(())
     }
 }
@@ -98,7 +98,7 @@ impl Command for PrintNetwork {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        let links = experiment.cluster.link_states();
+        let links = experiment.cluster().link_states();
         for ((from, to), state) in &links {
             experiment.print(&experiment.render(format_args!("{from} -> {to}: {}", describe_link(state))))?;
         }

@@ -1,17 +1,16 @@
 //! Operations of clients, from the command to the answer: `put`, `get` and `cas`.
 
-use splitbrain_core::base::{NodeKind, NodeName, Time};
+use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, printed};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{Client, CommandInfo, ConsoleForm, ConsoleShape, Datum, Phase, arguments, without_punctuation};
+use splitbrain_system::{OperationTicket, quoted};
 
 use crate::command::{Command, Statement};
-use crate::execution::{advance, advance_or_idle, collect_answers, settle, with_nodes_ahead};
-use crate::inspection::quoted;
-use crate::state::{BufferedOutput, Experiment, OperationCommand, OperationTicket};
+use crate::state::{BufferedOutput, Experiment, OperationCommand};
 use splitbrain_orchestrator::RunError;
 
 arguments! {
@@ -137,11 +136,11 @@ impl Command for CompareAndSwap {
 fn run_operation(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let command = operation_command(experiment, statement);
     let ticket = submit(experiment, command.client, command.operation.clone())?;
-    if let Some(buffer) = &mut experiment.reports.buffer {
+    if let Some(buffer) = experiment.output_buffer() {
         buffer.push(BufferedOutput::Answer(ticket, command));
         return Ok(());
     }
-    let completion = await_answer(experiment, ticket)?;
+    let completion = experiment.client().await_answer(ticket)?;
     report_answer(experiment, ticket, &command, &completion, "")
 }
 
@@ -165,8 +164,7 @@ pub fn submit(
     client: NodeName,
     operation: Operation,
 ) -> Result<OperationTicket, RunError> {
-    let limit = experiment.settings.operation_limit();
-    experiment.reports.tested_workloads.insert("lin-kv");
+    experiment.note_tested_workload("lin-kv");
     if experiment.expects_failure()
         && let Some(word) = misquoted_word(experiment, &operation)
     {
@@ -176,26 +174,12 @@ pub fn submit(
         );
         experiment.report(Finding::new(Code::MisquotedWord, message))?;
     }
-    let operation = if experiment.cluster.capabilities(client).network { with_texts(&operation) } else { operation };
-    experiment.note_submission(client, &operation);
-    let ticket = experiment.operations.submit(&mut experiment.cluster, client, operation, limit)?;
-    experiment.continue_sessions()?;
-    Ok(ticket)
-}
-
-/// Returns an operation for servers with sockets, which keep only texts.
-fn with_texts(operation: &Operation) -> Operation {
-    let text = |value: &Value| Value::text(&value.to_string());
-    match operation {
-        Operation::Get { key } => Operation::Get { key: text(key) },
-        Operation::Put { key, value } => Operation::Put { key: text(key), value: text(value) },
-        Operation::Cas { key, from, to } => Operation::Cas { key: text(key), from: text(from), to: text(to) },
-    }
+    experiment.client().submit(client, operation)
 }
 
 /// Returns the key or value that an operation looks for, if the script has written that only without its punctuation.
 pub fn misquoted_word(experiment: &Experiment, operation: &Operation) -> Option<String> {
-    let written = &experiment.operations.written;
+    let written = &experiment.operations().written;
     let bare =
         |word: &Value| if let Value::Text(text) = word { Value::text(without_punctuation(text)) } else { word.clone() };
     match operation {
@@ -207,54 +191,6 @@ pub fn misquoted_word(experiment: &Experiment, operation: &Operation) -> Option<
         }
         Operation::Get { .. } | Operation::Put { .. } | Operation::Cas { .. } => None,
     }
-}
-
-/// Lets time pass until an operation has ended, and returns its answer.
-pub fn await_answer(experiment: &mut Experiment, ticket: OperationTicket) -> Result<Completion, RunError> {
-    let completion = with_nodes_ahead(experiment, |experiment| await_answer_until(experiment, ticket, Time(u64::MAX)))?;
-    Ok(completion.expect("an operation has a deadline, which is before the end of time"))
-}
-
-/// Lets time pass until an operation has ended, and returns its answer, but waits no longer than `until`. If the
-/// operation has not ended by then, it continues, and its answer is ignored.
-pub fn await_answer_until(
-    experiment: &mut Experiment,
-    ticket: OperationTicket,
-    until: Time,
-) -> Result<Option<Completion>, RunError> {
-    collect_answers(experiment)?;
-    loop {
-        if let Some(completion) = experiment.operations.take_answer(ticket) {
-            return Ok(Some(completion));
-        }
-        // The deadline of the client comes first here. `await_next` fails if the client does not answer by then.
-        if experiment.cluster.operation_deadline(experiment.operations.current_of(ticket)) <= until {
-            await_next(experiment, ticket)?;
-        } else if !advance_or_idle(experiment, until)? {
-            return Ok(None);
-        }
-    }
-}
-
-/// Lets time pass until no client has an operation. Their answers stay for those who wait for them.
-pub fn await_pending_operations(experiment: &mut Experiment) -> Result<(), RunError> {
-    settle(experiment)?;
-    while let Some(last) = experiment.operations.last_of_first_client() {
-        while experiment.operations.answer(last).is_none() {
-            await_next(experiment, last)?;
-        }
-        // The answer may trigger a `when` command that starts another operation.
-        settle(experiment)?;
-    }
-    Ok(())
-}
-
-/// Runs the next event. There must be one before the deadline of the client's current operation, because the client has
-/// to answer by then.
-pub fn await_next(experiment: &mut Experiment, ticket: OperationTicket) -> Result<(), RunError> {
-    let operation = experiment.operations.current_of(ticket);
-    let deadline = experiment.cluster.operation_deadline(operation);
-    if advance(experiment, deadline)? { Ok(()) } else { Err(experiment.cluster.never_completed(operation)) }
 }
 
 /// Prints the value of a `get`, and at a console the result of every operation. Other results go to the transcript
@@ -279,7 +215,7 @@ pub fn report_answer(
     match completion {
         Completion::Error(error) if !command.is_get() => explain_failed_write(experiment, ticket, command, error)?,
         Completion::Error(error) => explain_failed_read(experiment, ticket, command, error)?,
-        Completion::Ok(_) => experiment.operations.written.note(&command.operation),
+        Completion::Ok(_) => experiment.operations_mut().written.note(&command.operation),
     }
     experiment.note_completion(command, completion)
 }
@@ -319,7 +255,7 @@ pub fn explain_failed_write(
     };
     let result = if error.code.is_definite() { RunWarning::WriteFailed } else { RunWarning::WriteUncertain };
     let finding = experiment.describe(|| result(quoted(&command.text), reason).finding());
-    let details = printed::explain_look_alike(&command.operation, error.code, &experiment.operations.written);
+    let details = printed::explain_look_alike(&command.operation, error.code, &experiment.operations().written);
     let details = details.or_else(|| how_to_reconnect(experiment, command.client, error.code)).unwrap_or_default();
     let explanation = if command.is_expected_to_time_out {
         Vec::new()
@@ -331,7 +267,7 @@ pub fn explain_failed_write(
 
 /// Explains a timeout. After `must`, the failure does that.
 fn explain_unless_required(experiment: &mut Experiment, ticket: OperationTicket, code: ErrorCode) -> Vec<String> {
-    if code == ErrorCode::TIMEOUT && !experiment.reports.expects_success {
+    if code == ErrorCode::TIMEOUT && !experiment.expects_success() {
         experiment.explain_timeout(ticket)
     } else {
         Vec::new()
@@ -354,10 +290,10 @@ fn explain_failed_read(
         return experiment.report(Finding::new(Code::ReadFailed, text));
     }
     // The other errors of built-in servers say all with their names.
-    let has_own_text = experiment.cluster.capabilities(command.client).network && !error.text.is_empty();
+    let has_own_text = experiment.cluster().capabilities(command.client).network && !error.text.is_empty();
     let needs_explanation =
         error.code == ErrorCode::TIMEOUT || has_own_text && error.code != ErrorCode::KEY_DOES_NOT_EXIST;
-    if !needs_explanation || experiment.reports.expects_success || command.is_expected_to_time_out {
+    if !needs_explanation || experiment.expects_success() || command.is_expected_to_time_out {
         return Ok(());
     }
     let explanation = explain_unless_required(experiment, ticket, error.code);

@@ -60,8 +60,8 @@ impl Command for PartitionNodes {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let fault_id = experiment.fault_id(statement);
-        let mut servers = experiment.cluster.node_names();
-        servers.retain(|node| node.is_server() && experiment.settings.has_role(*node));
+        let mut servers = experiment.cluster().node_names();
+        servers.retain(|node| node.is_server() && experiment.settings().has_role(*node));
         if servers.is_empty() {
             return experiment.refuse(&RunWarning::PartitionWithoutServers);
         }
@@ -70,7 +70,7 @@ impl Command for PartitionNodes {
             Grouping::Shape(PartitionShape(divide)) => divide(&servers, fault_id.draw),
         };
         // The partition is in force even if it cuts no link yet: it isolates servers that join later.
-        experiment.cluster.partition(&partition, fault_id)?;
+        experiment.cluster_mut().partition(&partition, fault_id)?;
         if partition.cuts.is_empty() {
             return experiment.refuse_fault(fault_id, &RunWarning::PartitionCutsNothing);
         }
@@ -91,13 +91,13 @@ fn partition_into_groups(
     let roles = resolve_groups(experiment, statement, groups)?;
     let members = |group: &Vec<Target>| group.iter().flat_map(|member| roles.nodes_of(member)).collect();
     let groups: Vec<Vec<NodeName>> = groups.iter().map(members).collect();
-    let names = experiment.cluster.node_names();
+    let names = experiment.cluster().node_names();
     let is_named = |node: &NodeName| groups.iter().any(|group| group.contains(node));
     let unnamed: Vec<_> = names.iter().filter(|node| node.is_server() && !is_named(node)).copied().collect();
     if !unnamed.is_empty() {
         experiment.warn(&RunWarning::InNoGroup(unnamed))?;
     }
     let mut partition = Partition::into_groups(&groups, &names);
-    partition.cuts.retain(|(from, to)| experiment.cluster.have_link(*from, *to));
+    partition.cuts.retain(|(from, to)| experiment.cluster().have_link(*from, *to));
     Ok(partition)
 }

@@ -32,12 +32,12 @@ impl Command for Pause {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_running)? {
-            if !experiment.cluster.is_alive(server) {
+            if !experiment.cluster().is_alive(server) {
                 experiment.refuse(&RunWarning::PauseOfDead(server))?;
-            } else if experiment.cluster.is_paused(server) {
+            } else if experiment.cluster().is_paused(server) {
                 experiment.refuse(&RunWarning::AlreadyPaused(server))?;
             } else {
-                experiment.cluster.pause(server, statement.place.line)?;
+                experiment.cluster_mut().pause(server, statement.place.line)?;
             }
         }
         Ok(())
@@ -69,8 +69,8 @@ impl Command for Resume {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_paused)? {
-            if experiment.cluster.is_paused(server) {
-                let unused = experiment.cluster.resume(server)?;
+            if experiment.cluster().is_paused(server) {
+                let unused = experiment.cluster_mut().resume(server)?;
                 experiment.warn_of_unused(unused)?;
             } else {
                 experiment.refuse(&RunWarning::NotPaused(server))?;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::finding::{Code, Finding};
+use splitbrain_system::{CommandEnd, CommandSpec, CommandTicket, EndedCommand, StartedCommands, quoted};
 
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_logs::last_output;
@@ -13,12 +14,11 @@ use splitbrain_script::{
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::execution::{advance_with_timers_ahead, idle_time};
-use crate::inspection::quoted;
 use crate::judge::{CheckOutcome, FailureDetails};
 use crate::placeholders::check_placeholder_spelling;
 use crate::printing::print_lines;
 use crate::roles::resolve_targets;
-use crate::state::{BufferedOutput, CommandEnd, CommandSpec, CommandTicket, EndedCommand, Experiment, StartedCommands};
+use crate::state::{BufferedOutput, Experiment};
 use splitbrain_orchestrator::{CommandKind, RunError, ServerProgram, SimulatedCluster};
 
 /// The remedy for a command that prints too much.
@@ -50,7 +50,7 @@ impl Command for Exec {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let started = self.start(experiment, statement)?;
         // In a `par` block the commands are waited for only after all lines have started.
-        if let Some(buffer) = &mut experiment.reports.buffer {
+        if let Some(buffer) = experiment.output_buffer() {
             buffer.push(BufferedOutput::AtNodes(started));
             return Ok(());
         }
@@ -94,7 +94,7 @@ pub fn start_at_each(
         }
     }
     let source = (statement.place.line, statement.canonical_without_may());
-    let is_load = experiment.fault_periods.is_open;
+    let is_load = experiment.faults().is_in_period;
     Ok(StartedCommands { source, command: spec.words.join(" "), tickets, is_load })
 }
 
@@ -106,7 +106,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
     for &(node, ticket) in &started.tickets {
         let ended = await_end(experiment, ticket)?;
         let prefix =
-            if are_several { format!("{}: ", experiment.settings.services.name_of(node)) } else { String::new() };
+            if are_several { format!("{}: ", experiment.settings().services.name_of(node)) } else { String::new() };
         print_lines(experiment, &prefix, ended.output.lines())?;
         if ended.is_truncated {
             let node = experiment.render(node);
@@ -121,7 +121,7 @@ pub fn report_commands(experiment: &mut Experiment, started: &StartedCommands) -
             outputs_of_servers.insert(ended.output);
         }
     }
-    experiment.differing_exec = (outputs_of_servers.len() > 1).then_some(started.source.0);
+    experiment.consoles_mut().note_exec(started.source.0, outputs_of_servers.len());
     Ok(())
 }
 
@@ -144,12 +144,12 @@ pub fn report_failure(
     };
     experiment.note_failure();
     // `must` reports even a failure that is excused here.
-    experiment.reports.details =
-        Some(FailureDetails::of_command(&started.source.1, node, ended, &experiment.settings.services));
+    let details = FailureDetails::of_command(&started.source.1, node, ended, &experiment.settings().services);
+    experiment.set_failure_details(details);
     let is_excused_load = started.is_load && ended.follows_fault;
     let is_excused = ended.has_met_early_crash || is_excused_load;
     if ended.has_met_early_crash {
-        experiment.judge.excuse_by_crash();
+        experiment.judge_mut().excuse_by_crash();
     }
     // A program that is missing fails with or without a fault, so it must not pass silently as an expected failure.
     if ended.was_not_found() && (is_excused || experiment.expects_failure()) {
@@ -163,7 +163,7 @@ pub fn report_failure(
     experiment.conclude("exec", failure.into())?;
     // The failure itself quotes the last line.
     let has_earlier_lines = ended.tail.text.trim().contains('\n');
-    let is_tail_hidden = ended.is_truncated || has_earlier_lines && !experiment.gap_output.is_beside_output;
+    let is_tail_hidden = ended.is_truncated || has_earlier_lines && !experiment.has_errors_beside_output();
     if is_tail_hidden && !experiment.expects_failure() {
         experiment.print_tail(node, &started.command, &ended.tail);
     }
@@ -175,7 +175,7 @@ fn warn_of_excused_load(experiment: &mut Experiment, failure: &CommandFailure, l
     if experiment.expects_failure() {
         return Ok(());
     }
-    experiment.judge.excuse_load();
+    experiment.judge_mut().excuse_load();
     let failure = experiment.render(failure);
     let message = format!("load has failed after a fault, so later checks may have had less to examine: {failure}");
     experiment.report(Finding::new(Code::LoadFailed, message).at(line))
@@ -210,28 +210,28 @@ impl Command for PrintLog {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let nodes = match self.nodes[..] {
             [Target::Role(Role::All)] => {
-                let nodes = experiment.cluster.node_names();
-                nodes.into_iter().filter(|node| experiment.cluster.is_alive(*node)).collect()
+                let nodes = experiment.cluster().node_names();
+                nodes.into_iter().filter(|node| experiment.cluster().is_alive(*node)).collect()
             }
             _ => resolve_targets(experiment, statement, &self.nodes, SimulatedCluster::is_alive)?,
         };
-        let mut is_empty = nodes.iter().any(|node| experiment.cluster.is_alive(*node));
+        let mut is_empty = nodes.iter().any(|node| experiment.cluster().is_alive(*node));
         for &node in &nodes {
-            if !experiment.cluster.is_alive(node) {
+            if !experiment.cluster().is_alive(node) {
                 experiment.refuse(&RunWarning::Dead(node))?;
                 continue;
             }
             let prefix = if nodes.len() > 1 {
-                format!("{}: ", experiment.settings.services.name_of(node))
+                format!("{}: ", experiment.settings().services.name_of(node))
             } else {
                 String::new()
             };
-            let lines = experiment.cluster.last_log_lines(node);
+            let lines = experiment.cluster_mut().last_log_lines(node);
             is_empty &= lines.is_empty();
             print_lines(experiment, &prefix, lines)?;
         }
         if is_empty
-            && matches!(experiment.settings.server_program, ServerProgram::Protocol(_))
+            && matches!(experiment.settings().server_program, ServerProgram::Protocol(_))
             && let Some((err, script)) = experiment.error_output()
         {
             let note = "`log` prints standard error, which is empty; for the replicated log, use `printLog`";
@@ -261,11 +261,11 @@ pub fn start_at(
     node: NodeName,
     spec: CommandSpec<'_>,
 ) -> Result<Option<CommandTicket>, RunError> {
-    if !experiment.cluster.is_alive(node) {
+    if !experiment.cluster().is_alive(node) {
         report_dead_node(experiment, node)?;
         return Ok(None);
     }
-    let started = experiment.node_commands.start(&mut experiment.cluster, node, spec)?;
+    let started = experiment.system_mut().start_command(node, spec)?;
     if started.is_none() {
         experiment.refuse(&RunWarning::ExecWithoutNetwork(node))?;
     }
@@ -276,11 +276,11 @@ pub fn start_at(
 fn report_dead_node(experiment: &mut Experiment, node: NodeName) -> Result<(), RunError> {
     experiment.note_failure();
     let failure = CommandFailure::ExecAtDead(node);
-    if experiment.fault_periods.is_open && experiment.node_commands.may_excuse_load {
+    if experiment.faults().is_in_period && experiment.system().node_commands().may_excuse_load {
         warn_of_excused_load(experiment, &failure, experiment.current_line())?;
         return experiment.fail_as_expected(|| failure.finding());
     }
-    if experiment.expects_failure() && !experiment.cluster.has_crashed_early() {
+    if experiment.expects_failure() && !experiment.cluster().has_crashed_early() {
         let node = experiment.render(node);
         let message = format!("the command did not run, because {node} is dead; run it on a live node");
         experiment.report(Finding::new(Code::ExecDidNotRun, message))?;
@@ -292,24 +292,25 @@ fn report_dead_node(experiment: &mut Experiment, node: NodeName) -> Result<(), R
 pub fn await_end(experiment: &mut Experiment, ticket: CommandTicket) -> Result<EndedCommand, RunError> {
     /// The interval at which the master checks whether the command has ended.
     const POLL_INTERVAL: Span = Span::milliseconds(1);
-    experiment.node_commands.note_awaited(ticket, experiment.current().cloned());
+    let line = experiment.current().cloned();
+    experiment.system_mut().node_commands_mut().note_awaited(ticket, line);
     let mut polls = 1;
     loop {
-        experiment.node_commands.update(&mut experiment.cluster)?;
-        if let Some(ended) = experiment.node_commands.take(ticket) {
+        experiment.system_mut().update_commands()?;
+        if let Some(ended) = experiment.system_mut().node_commands_mut().take(ticket) {
             return Ok(ended);
         }
-        let now = experiment.cluster.present();
-        let deadline = experiment.node_commands.next_deadline().unwrap_or(now);
+        let now = experiment.cluster().present();
+        let deadline = experiment.system().node_commands().next_deadline().unwrap_or(now);
         let next = deadline.min(now + POLL_INTERVAL.times(polls));
         // The cluster must run meanwhile, because the command may wait for answers of nodes.
         loop {
-            let earliest_end = if experiment.node_commands.has_ended(ticket) { next } else { deadline };
+            let earliest_end = if experiment.system().node_commands().has_ended(ticket) { next } else { deadline };
             if !advance_with_timers_ahead(experiment, next, Some(earliest_end))? {
                 break;
             }
         }
-        experiment.cluster.advance_time(next)?;
+        experiment.cluster_mut().advance_time(next)?;
         // An hour has millions of polls. Those before the next event would find nothing.
         polls = idle_time(experiment).0.div_ceil(POLL_INTERVAL.0).max(1);
     }

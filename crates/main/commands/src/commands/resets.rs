@@ -31,7 +31,7 @@ impl Command for ResetConnections {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let roles = resolve_roles(experiment, statement, |_, _| true)?;
-        let cluster = &mut experiment.cluster;
+        let cluster = experiment.cluster_mut();
         let mut links = self.links.directed(&cluster.node_names(), |target| roles.nodes_of(target));
         links.retain(|(from, to)| cluster.have_link(*from, *to));
         if links.is_empty() {

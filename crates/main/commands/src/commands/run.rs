@@ -24,10 +24,11 @@ use splitbrain_script::{
     Choice, Choices, CommandInfo, CommandLine, CommandLineOrEmpty, Consoles, Diagnostic, Duration, LineReader,
     OutsideServices, Port, SourceSpan, Text, Variables, arguments,
 };
+use splitbrain_system::Settings;
 
 use crate::command::{Command, Statement};
 use crate::commands::stalls::ThreadMode;
-use crate::state::{Experiment, Settings, UnusedRun};
+use crate::state::{Experiment, ProgramChoice};
 use splitbrain_orchestrator::{
     DumpSource, NodeSpec, OptionRequirement, ProgramNetwork, RestartPolicy, RunError, ServerProgram, SystemPart,
     WorkingDirectory,
@@ -343,7 +344,7 @@ impl Command for RunProgram {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let spec = NodeSpec { services: experiment.settings.services.clone(), ..self.spec() };
+        let spec = NodeSpec { services: experiment.settings().services.clone(), ..self.spec() };
         // Not an error, because a program may have such an argument.
         if self.network.is_none()
             && let Some(network) = spec.words.iter().find_map(|word| word.strip_prefix("network="))
@@ -355,15 +356,15 @@ impl Command for RunProgram {
             );
             experiment.report(Finding::new(Code::MisplacedOption, message))?;
         }
-        let has_parts = experiment.settings.has_console_lines || SystemPart::ALL.iter().any(|part| spec.offers(*part));
+        let has_parts =
+            experiment.settings().has_console_lines || SystemPart::ALL.iter().any(|part| spec.offers(*part));
         if self.agreement.is_some() && !has_parts {
             let message = "`agreement` has no effect, because no line says how to use these servers; remove it, or see \
                            `master help manual system-files`";
             experiment.report(Finding::new(Code::OptionIgnored, message))?;
         }
-        experiment.settings.server_program = ServerProgram::User(Rc::new(spec));
-        experiment.checks_disk_option = self.disk.is_some();
-        experiment.unused_run = Some(UnusedRun { line: statement.place.line, is_followed_by_restart: false });
+        experiment.settings_mut().server_program = ServerProgram::User(Rc::new(spec));
+        *experiment.program_choice_mut() = ProgramChoice::at(statement.place.line, self.disk.is_some());
         Ok(())
     }
 

@@ -37,7 +37,7 @@ impl Command for Let {
             let message = format!("`{}` names no server, so the commands that use it test nothing", self.name);
             experiment.report(Finding::new(Code::EmptyName, message))?;
         }
-        Rc::make_mut(&mut experiment.server_names).insert(self.name.clone(), servers);
+        Rc::make_mut(&mut experiment.roles_mut().names).insert(self.name.clone(), servers);
         Ok(())
     }
 

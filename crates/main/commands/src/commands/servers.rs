@@ -9,16 +9,15 @@ use splitbrain_script::{
     Choice, Choices, CommandInfo, ConsoleForm, ConsoleShape, Diagnostic, Duration, NewServer, Programs, Servers,
     SourceSpan, arguments,
 };
+use splitbrain_system::{Inspected, Settings};
 
 use crate::command::{Command, CommandFacts, ConsoleRequest, ShownState, Statement, SystemNeed};
 use crate::commands::workloads::introduce_again;
 use crate::execution::handle_node_exits;
-use crate::inspection::Inspected;
 use crate::printing::{print_each, print_lines};
 use crate::readiness::await_readiness;
 use crate::roles::resolve_targets;
-use crate::state::{Experiment, Settings};
-use crate::system::{read_chain_lengths, read_chains, read_one, read_stores};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster, SystemPart};
 
 arguments! {
@@ -28,11 +27,11 @@ arguments! {
 
 /// Returns whether a server belongs to one named service, and the latest `run` line to another.
 fn is_program_of_other_service(experiment: &Experiment, server: NodeName) -> bool {
-    let services = &experiment.settings.services;
-    let latest = experiment.settings.server_program.spec();
+    let services = &experiment.settings().services;
+    let latest = experiment.settings().server_program.spec();
     let Some(own) = services.of(server) else { return false };
     let mut others = services.all().iter().filter(|other| other.name != own.name).flat_map(|other| other.servers());
-    others.any(|other| experiment.cluster.spec_of(other) == latest)
+    others.any(|other| experiment.cluster().spec_of(other) == latest)
 }
 
 impl Command for JoinServer {
@@ -51,13 +50,13 @@ impl Command for JoinServer {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let server = self.id;
-        if experiment.cluster.runs_program(server) {
+        if experiment.cluster().runs_program(server) {
             return experiment.refuse(&RunWarning::AlreadyRunning(server));
         }
         // Unlike `restart`, this command also connects a dead server to the others again.
-        experiment.cluster.mend_links_of(server);
-        let is_new = experiment.servers.insert(server);
-        if is_new && experiment.cluster.isolate_new_server(server)? {
+        experiment.cluster_mut().mend_links_of(server);
+        let is_new = experiment.system_mut().add_server(server);
+        if is_new && experiment.cluster_mut().isolate_new_server(server)? {
             experiment.warn(&RunWarning::JoinsPartition(server))?;
         }
         if is_program_of_other_service(experiment, server) {
@@ -66,7 +65,7 @@ impl Command for JoinServer {
             experiment.start(server)?;
         }
         // Faults outlive a server's program, and the new program may be one that they cannot reach.
-        let cluster = &experiment.cluster;
+        let cluster = experiment.cluster();
         if !cluster.can_lose_power(server) && (cluster.has_disk_fault(server) || cluster.has_pending_crash(server)) {
             experiment.report_failure(&CommandFailure::WritesNotReported(server))?;
         }
@@ -87,15 +86,16 @@ impl Command for JoinServer {
 
 /// Tells the other servers that a new one has joined.
 fn tell_members(experiment: &mut Experiment, new: NodeName) -> Result<(), RunError> {
-    let servers = experiment.servers();
+    let servers = experiment.system().servers();
     // A user's consensus server may adopt this list, so it must be the one that `init` gave the new server. Built-in
     // consensus servers ignore the message, whose content is part of their trace hashes.
-    let settings = &experiment.settings;
+    let settings = experiment.settings();
     let is_built_in = matches!(settings.server_program, ServerProgram::Protocol(_)) && !settings.has_own_machine();
-    let members = Control::Members { servers: if is_built_in { servers.clone() } else { experiment.members() } };
+    let members =
+        Control::Members { servers: if is_built_in { servers.clone() } else { experiment.system().members() } };
     for server in servers {
-        if server != new && experiment.cluster.is_alive(server) {
-            experiment.cluster.control(server, &members)?;
+        if server != new && experiment.cluster().is_alive(server) {
+            experiment.cluster_mut().control(server, &members)?;
         }
     }
     Ok(())
@@ -143,8 +143,8 @@ impl Command for Kill {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::is_alive)? {
-            if experiment.cluster.is_alive(server) {
-                experiment.cluster.die(server, Death::Killed)?;
+            if experiment.cluster().is_alive(server) {
+                experiment.cluster_mut().die(server, Death::Killed)?;
                 handle_node_exits(experiment)?;
             } else {
                 experiment.refuse(&RunWarning::AlreadyDead(server))?;
@@ -208,7 +208,7 @@ impl Command for Restart {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let is_dead = |cluster: &SimulatedCluster, server| !cluster.runs_program(server);
         for server in resolve_targets(experiment, statement, &self.servers, is_dead)? {
-            if experiment.cluster.runs_program(server) {
+            if experiment.cluster().runs_program(server) {
                 let advice = "to restart it, `kill` or `crash` it first";
                 experiment.refuse_with_details(&RunWarning::AlreadyRunning(server), advice)?;
             } else {
@@ -259,7 +259,7 @@ impl Command for PrintStore {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let store = read_one(experiment, server, read_stores)?;
+            let store = experiment.client().read_store(server)?;
             let Some(store) = shown_or_refuse(experiment, server, "store", store)? else {
                 return Ok(());
             };
@@ -308,7 +308,7 @@ impl Command for PrintBlockchain {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let chain = read_one(experiment, server, read_chains)?;
+            let chain = experiment.client().read_chain(server)?;
             let Some(blocks) = shown_or_refuse(experiment, server, "blockchain", chain)? else {
                 return Ok(());
             };
@@ -352,7 +352,7 @@ impl Command for PrintDepth {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         print_each(experiment, statement, &self.id, SimulatedCluster::is_alive, |experiment, server, margin| {
-            let length = read_one(experiment, server, read_chain_lengths)?;
+            let length = experiment.client().read_chain_length(server)?;
             let depth = shown_or_refuse(experiment, server, "blockchain", length)?;
             print_lines(experiment, margin, depth)
         })

@@ -46,7 +46,9 @@ impl Command for AllowServices {
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         let is_allowed =
             |service| self.name == [AllowedService::All] || self.name.contains(&AllowedService::One(service));
-        experiment.cluster.forbid_services(NodeName::services().filter(|service| !is_allowed(*service)).collect());
+        experiment
+            .cluster_mut()
+            .forbid_services(NodeName::services().filter(|service| !is_allowed(*service)).collect());
         Ok(())
     }
 

@@ -41,7 +41,7 @@ impl Command for ChooseProtocols {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        experiment.settings.set_protocols(&self.name);
+        experiment.settings_mut().set_protocols(&self.name);
         Ok(())
     }
 

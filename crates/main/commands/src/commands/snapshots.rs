@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{NamedServices, NodeName, counted};
 use splitbrain_core::finding::{Code, Finding};
+use splitbrain_system::{DumpKind, Inspected, States, StoreEntries, WholeStates, describe_block, group_equal, names};
 
 use splitbrain_core::wire::printed;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
@@ -29,11 +30,9 @@ use splitbrain_script::{
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement, SystemNeed};
 use crate::commands::dumps::dump_all;
 use crate::commands::verification::rely_on_dumps;
-use crate::inspection::{Inspected, StoreEntries, describe_block, group_equal, names};
 use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_targets;
 use crate::state::{CommandOutput, Experiment};
-use crate::system::{StateView, States, WholeStates, read_chains, read_sorted_stores, read_whole_states};
 use splitbrain_orchestrator::{NodeSpec, RunError, ShownBlock, SystemPart};
 
 arguments! {
@@ -81,7 +80,7 @@ impl Command for Snapshot {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let mut servers = match &self.servers {
             Some(named) => resolve_targets(experiment, statement, named, |_, _| true)?,
-            None => experiment.servers(),
+            None => experiment.system().servers(),
         };
         servers.sort_unstable();
         let text = if let Some(command) = &self.command {
@@ -150,13 +149,13 @@ impl Snapshot {
 
 /// Returns the parts of a snapshot without the option `parts`.
 fn usual_parts(experiment: &Experiment, servers: &[NodeName]) -> BTreeSet<SnapshotPart> {
-    let cluster = &experiment.cluster;
+    let cluster = experiment.cluster();
     let has_terminal = servers.iter().any(|server| cluster.has_terminal(*server));
     let describes_state = servers.iter().any(|server| cluster.spec_of(*server).is_some_and(NodeSpec::describes_state));
     if has_terminal && !describes_state {
         return BTreeSet::from([SnapshotPart::Output]);
     }
-    let is_offered = |part| servers.iter().any(|server| experiment.offers(*server, part));
+    let is_offered = |part| servers.iter().any(|server| experiment.system().offers(*server, part));
     match (is_offered(SystemPart::Chain), is_offered(SystemPart::Store)) {
         (true, false) => BTreeSet::from([SnapshotPart::Chain]),
         (false, true) => BTreeSet::from([SnapshotPart::Store]),
@@ -167,8 +166,9 @@ fn usual_parts(experiment: &Experiment, servers: &[NodeName]) -> BTreeSet<Snapsh
 /// Returns the gap of a snapshot that has no store and no chain. That servers are dead or paused is a result, if they
 /// would show their state otherwise.
 fn missing_state(experiment: &Experiment, servers: &[NodeName], text: &SnapshotText) -> Option<Finding> {
-    let could_show =
-        |server: &NodeName| [SystemPart::Store, SystemPart::Chain].iter().any(|it| experiment.offers(*server, *it));
+    let could_show = |server: &NodeName| {
+        [SystemPart::Store, SystemPart::Chain].iter().any(|it| experiment.system().offers(*server, *it))
+    };
     if text.has_failed || text.absent.keys().any(could_show) && text.lines.is_empty() {
         return None;
     }
@@ -184,8 +184,8 @@ fn missing_state(experiment: &Experiment, servers: &[NodeName], text: &SnapshotT
 fn missing_output(experiment: &mut Experiment, nodes: &[NodeName]) -> Result<Option<Finding>, RunError> {
     let mut code = Code::EmptySnapshot;
     for &node in nodes {
-        let has_responded = !experiment.cluster.is_handling_line(node);
-        let Some(output) = experiment.cluster.console_output(node)? else { continue };
+        let has_responded = !experiment.cluster().is_handling_line(node);
+        let Some(output) = experiment.cluster_mut().console_output(node)? else { continue };
         if !output.response().is_empty() {
             return Ok(None);
         }
@@ -239,16 +239,16 @@ fn snapshot_of(
     let chain_part = [SnapshotPart::Hashes, SnapshotPart::Chain].into_iter().find(|part| parts.contains(part));
     match (chain_part, parts.contains(&SnapshotPart::Store)) {
         (Some(part), true) => {
-            let WholeStates { chains, stores } = read_whole_states(experiment, servers)?;
+            let WholeStates { chains, stores } = experiment.client().read_whole_states(servers)?;
             add_chains(experiment, chains, part, &mut text)?;
             add_stores(experiment, stores, &mut text)?;
         }
         (Some(part), false) => {
-            let chains = read_chains(experiment, servers)?;
+            let chains = experiment.client().read_chains(servers)?;
             add_chains(experiment, chains, part, &mut text)?;
         }
         (None, true) => {
-            let stores = read_sorted_stores(experiment, servers)?;
+            let stores = experiment.client().read_sorted_stores(servers)?;
             add_stores(experiment, stores, &mut text)?;
         }
         (None, false) => {}
@@ -275,7 +275,7 @@ fn add_outputs(experiment: &mut Experiment, servers: &[NodeName], text: &mut Sna
         outputs.push((server, output_lines(experiment, server)?));
     }
     text.add(SnapshotPart::Output, "line", outputs, Vec::clone);
-    let dead = servers.iter().filter(|server| !experiment.cluster.runs_program(**server));
+    let dead = servers.iter().filter(|server| !experiment.cluster().runs_program(**server));
     text.absent.extend(dead.map(|server| (*server, "dead")));
     Ok(())
 }
@@ -314,7 +314,7 @@ fn add_chains(
 
 /// Returns the lines that a node's program has printed lately. Tabs become spaces, because a snapshot would escape them.
 fn output_lines(experiment: &mut Experiment, node: NodeName) -> Result<Inspected<Vec<String>>, RunError> {
-    let Some(output) = experiment.cluster.console_output(node)? else { return Ok(Inspected::NotShown) };
+    let Some(output) = experiment.cluster_mut().console_output(node)? else { return Ok(Inspected::NotShown) };
     output.note_check();
     let output = output.all();
     if output.is_truncated {
@@ -344,7 +344,7 @@ struct SnapshotText {
     services: NamedServices,
     lines: Vec<String>,
     /// What servers have shown of their state, even if it was empty.
-    views: Vec<StateView>,
+    views: Vec<DumpKind>,
     /// Whether a dump has failed, which was reported.
     has_failed: bool,
     /// Servers whose state cannot be read, with the reason.
@@ -353,7 +353,7 @@ struct SnapshotText {
 
 impl SnapshotText {
     fn new(experiment: &Experiment) -> Self {
-        Self { services: experiment.settings.services.clone(), ..Self::default() }
+        Self { services: experiment.settings().services.clone(), ..Self::default() }
     }
 
     /// Adds a part of each server's state. A line describes one `unit`, such as a key. Returns the states that could be
@@ -371,8 +371,8 @@ impl SnapshotText {
             match held {
                 Inspected::Shown(held) => {
                     let view = match part {
-                        SnapshotPart::Store => Some(StateView::Store),
-                        SnapshotPart::Chain | SnapshotPart::Hashes => Some(StateView::Chain),
+                        SnapshotPart::Store => Some(DumpKind::Store),
+                        SnapshotPart::Chain | SnapshotPart::Hashes => Some(DumpKind::Chain),
                         SnapshotPart::Output => None,
                     };
                     self.views.extend(view.filter(|view| !self.views.contains(view)));

@@ -8,9 +8,10 @@ use splitbrain_core::finding::{Code, Finding};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Diagnostic, Duration, Name, Number, SourceSpan, Text, arguments,
 };
+use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, Statement};
-use crate::state::{Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
 /// The values of the option `threads`.
@@ -107,16 +108,16 @@ impl Command for StallThread {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let Some(command) = self.stall_command(&experiment.settings.services) else {
+        let Some(command) = self.stall_command(&experiment.settings().services) else {
             // A search may run only the lines before the node's service starts.
             return experiment.report(Finding::new(Code::StallMissed, format!("{} never starts", self.node)));
         };
         let is_optional = experiment.is_optional();
-        let has_joined = experiment.cluster.node_names().contains(&command.node);
-        match experiment.settings.server_program.spec_mut().and_then(|spec| spec.options.threads.as_mut()) {
+        let has_joined = experiment.cluster().node_names().contains(&command.node);
+        match experiment.settings_mut().server_program.spec_mut().and_then(|spec| spec.options.threads.as_mut()) {
             Some(plan) if !has_joined => {
                 plan.commands.push(command.clone());
-                experiment.cluster.expect_stall(command, statement.place.line, is_optional);
+                experiment.cluster_mut().expect_stall(command, statement.place.line, is_optional);
                 Ok(())
             }
             // This occurs only at the prompt, where no whole script is checked.

@@ -79,28 +79,28 @@ impl Command for Stop {
         let mut signals = BTreeMap::new();
         for server in resolve_targets(experiment, statement, &self.servers, SimulatedCluster::runs_program)? {
             // Its restart policy would bring it back.
-            if experiment.restarts.cancel(server) && !experiment.cluster.runs_program(server) {
+            if experiment.restarts_mut().cancel(server) && !experiment.cluster().runs_program(server) {
                 continue;
             }
-            if let Some(obstacle) = obstacle(&experiment.cluster, server) {
+            if let Some(obstacle) = obstacle(experiment.cluster(), server) {
                 experiment.refuse(&obstacle)?;
                 continue;
             }
             let signal = match self.signal {
                 Some(EndingSignal(signal)) => signal,
-                None => experiment.cluster.usual_stop_signal(server)?,
+                None => experiment.cluster().usual_stop_signal(server)?,
             };
-            experiment.explanations.edit_journal(|journal| journal.faults.note_stopping(server));
-            if experiment.cluster.signal_program(server, signal)? {
+            experiment.explanations().edit_journal(|journal| journal.faults.note_stopping(server));
+            if experiment.cluster_mut().signal_program(server, signal)? {
                 stopping.push(server);
                 signals.insert(server, signal);
             } else {
                 experiment.refuse(&RunWarning::StopWithoutNetwork(server))?;
             }
         }
-        let deadline = experiment.cluster.present() + limit;
+        let deadline = experiment.cluster().present() + limit;
         for server in await_ends(experiment, &stopping, deadline)? {
-            experiment.cluster.signal_program(server, Signal::SIGKILL)?;
+            experiment.cluster_mut().signal_program(server, Signal::SIGKILL)?;
             if self.timeout != Some(StopTimeout::Kill) {
                 experiment.note_failure();
                 experiment.report_failure(&CommandFailure::StopTimedOut(
@@ -109,12 +109,12 @@ impl Command for Stop {
                     signals[&server].to_string(),
                 ))?;
             }
-            let deadline = experiment.cluster.present() + limits::STOPPING;
+            let deadline = experiment.cluster().present() + limits::STOPPING;
             await_ends(experiment, &[server], deadline)?;
         }
-        if experiment.cluster.goes_by_wall_clock() {
+        if experiment.cluster().goes_by_wall_clock() {
             // The report of a crash may still be unread when its process is gone.
-            let until = experiment.cluster.present() + POLL_INTERVAL;
+            let until = experiment.cluster().present() + POLL_INTERVAL;
             while advance(experiment, until)? {}
         }
         handle_node_exits(experiment)
@@ -142,8 +142,8 @@ fn obstacle(cluster: &SimulatedCluster, server: NodeName) -> Option<RunWarning> 
 fn await_ends(experiment: &mut Experiment, servers: &[NodeName], deadline: Time) -> Result<Vec<NodeName>, RunError> {
     loop {
         let mut left = servers.to_vec();
-        left.retain(|server| !experiment.cluster.has_stopped(*server));
-        let now = experiment.cluster.present();
+        left.retain(|server| !experiment.cluster_mut().has_stopped(*server));
+        let now = experiment.cluster().present();
         if left.is_empty() || now >= deadline {
             return Ok(left);
         }

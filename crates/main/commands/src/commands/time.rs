@@ -55,11 +55,11 @@ impl Command for SetClock {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for node in resolve_targets(experiment, statement, &self.nodes, |_, _| true)? {
-            if !experiment.cluster.capabilities(node).virtual_time {
+            if !experiment.cluster().capabilities(node).virtual_time {
                 experiment.refuse(&RunWarning::ClockInRealTime(node))?;
                 continue;
             }
-            let unused = experiment.cluster.set_clock_fault(node, self.change, statement.place.line)?;
+            let unused = experiment.cluster_mut().set_clock_fault(node, self.change, statement.place.line)?;
             experiment.warn_of_unused(unused)?;
         }
         Ok(())
@@ -88,8 +88,8 @@ impl Command for SetDate {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        experiment.cluster.set_start_date(self.date);
-        experiment.settings.date_line = Some(statement.place.line);
+        experiment.cluster_mut().set_start_date(self.date);
+        experiment.settings_mut().date_line = Some(statement.place.line);
         Ok(())
     }
 }

@@ -24,10 +24,11 @@ use splitbrain_core::finding::{Code, Finding, GapKind, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Choice, Choices, CommandInfo, Phase, arguments};
+use splitbrain_system::{Evidence, Settings};
 
 use crate::command::{Command, CommandFacts, Statement, SystemNeed};
 use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, ResponseCheck, UndecidedCause};
-use crate::state::{Evidence, Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram, SystemPart};
 
 /// A property that a run must have.
@@ -241,9 +242,10 @@ impl Command for Verify {
                       `stabilize`, which waits for the servers to reach the same state. `verify progress` first clears \
                       network and disk faults, cancels scheduled crashes, restarts dead servers and resumes paused \
                       servers. In the `available` and `progress` checks, each client writes and then reads a key of \
-                      its own (`verifyc1` for c1; on built-in servers `verify/c1`). Both operations must complete within 20 election timeouts. \
-                      `verify all` also reads the written keys back from every server. As the last line, it first ends \
-                      all faults. It prints its results only when it has finished. To assert that a property is violated, write `! verify CHECK`.",
+                      its own (`verifyc1` for c1; on built-in servers `verify/c1`). Both operations must complete \
+                      within 20 election timeouts. `verify all` also reads the written keys back from every server. \
+                      As the last line, it first ends all faults. It prints its results only when it has finished. \
+                      To assert that a property is violated, write `! verify CHECK`.",
             glossary: CHECKS.iter().map(|check| (check.name, check.summary)).chain([all]).collect(),
             example: "verify linearizable",
             scripts: &[
@@ -260,7 +262,7 @@ impl Command for Verify {
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
         // The evidence is cloned, because checks change `experiment` while they read it. Clones share the data.
-        let Some(evidence) = experiment.evidence.clone() else {
+        let Some(evidence) = experiment.system().evidence().cloned() else {
             return conclude(experiment, "verify", PropertyOutcome::inconclusive(NO_HISTORY));
         };
         match self.check {
@@ -283,7 +285,7 @@ impl Command for Verify {
 
 /// Returns the checks of `verify all`.
 fn promised_checks(experiment: &Experiment) -> Vec<&'static RunCheck> {
-    let Settings { server_program, promises, .. } = &experiment.settings;
+    let Settings { server_program, promises, .. } = experiment.settings();
     let is_promised =
         |check: &&RunCheck| promises.get(check.name).copied().unwrap_or((check.is_promised)(server_program));
     CHECKS.iter().filter(is_promised).collect()
@@ -324,7 +326,7 @@ fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck
 impl RunCheck {
     /// Executes the check. A violation becomes undecided if the script has damaged disks, and these can be its cause.
     fn evaluate(&self, experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
-        experiment.judge.begin_check();
+        experiment.judge_mut().begin_check();
         let outcome = (self.evaluate)(experiment, evidence)?;
         Ok(self.weigh(experiment, evidence, outcome))
     }
@@ -333,7 +335,7 @@ impl RunCheck {
         answers::note_coverage(experiment, evidence, self.name, &outcome);
         match &outcome {
             PropertyOutcome::Held(_) => {
-                experiment.judge.note_pass(self.name);
+                experiment.judge_mut().note_pass(self.name);
             }
             PropertyOutcome::Violated(violation) => {
                 if self.needs_disks && experiment.has_lost_disks() && !violation.precedes_damage {

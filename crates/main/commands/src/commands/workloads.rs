@@ -19,6 +19,7 @@ use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, Servers, arguments,
 };
+use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::commands::workloads::access::{WorkloadRoute, has_lost_access};
@@ -27,7 +28,7 @@ use crate::commands::workloads::verdict::check_workload;
 use crate::execution::advance_or_idle;
 use crate::judge::CheckOutcome;
 use crate::roles::{resolve_option, resolve_roles};
-use crate::state::{Experiment, FinishedWorkload, Pace, Settings, WorkloadRun};
+use crate::state::{Experiment, FinishedWorkload, Pace, WorkloadRun};
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
 
 /// The duration of a workload, unless the script sets another.
@@ -141,7 +142,7 @@ impl Command for BeginWorkload {
         if let Some(server) = route.unreachable_target() {
             return report_unreachable(experiment, server);
         }
-        if let Some(failure) = obstacle(&experiment.cluster, &route.servers) {
+        if let Some(failure) = obstacle(experiment.cluster(), &route.servers) {
             return experiment.report_failure(&failure);
         }
         if needs.client_adapters && route.client_nodes.is_empty() {
@@ -167,35 +168,35 @@ impl Command for BeginWorkload {
 impl BeginWorkload {
     /// Starts the workload. Its requests are sent while later commands let time pass.
     fn start(&self, experiment: &mut Experiment, route: WorkloadRoute) -> Result<(), RunError> {
-        let pace = self.pace(&experiment.settings, route.servers.len());
+        let pace = self.pace(experiment.settings(), route.servers.len());
         let options = self.options(experiment, route.servers, route.has_cas);
         let mut workload = (self.name.make)(&options);
         for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
             let text = format!("the option `{option}` has no effect on the {} workload", self.name.name);
             experiment.report(Finding::new(Code::OptionIgnored, text))?;
         }
-        experiment.reports.tested_workloads.insert(self.name.name);
-        workload.note_others(&experiment.workloads.other_calls);
+        experiment.note_tested_workload(self.name.name);
+        workload.note_others(&experiment.workloads().other_calls);
         if let Some(introduction) = workload.introduction() {
             introduce(experiment, &options.servers, &introduction)?;
         }
-        experiment.workloads.started += 1;
+        experiment.workloads_mut().started += 1;
         let tag = WorkloadTag {
-            run: experiment.workloads.started,
+            run: experiment.workloads().started,
             name: self.name.name.to_owned(),
             model: options.consistency.name.to_owned(),
             is_last: false,
             timeout: None,
         };
-        let reserved = &experiment.settings.clients;
+        let reserved = &experiment.settings().clients.clone();
         let mut run =
-            WorkloadRun::new(&mut experiment.cluster, self.name, workload, tag, &options.servers, reserved, pace);
+            WorkloadRun::new(experiment.cluster_mut(), self.name, workload, tag, &options.servers, reserved, pace);
         run.command = experiment.current().cloned();
         run.client_nodes = route.client_nodes;
         run.has_adapters = route.has_adapters;
         run.request_kinds = route.request_kinds;
         run.targets = route.targets;
-        experiment.workloads.running = Some(run);
+        experiment.workloads_mut().running = Some(run);
         Ok(())
     }
 
@@ -222,7 +223,7 @@ impl BeginWorkload {
             transaction_length: self.length.unwrap_or(4),
             writes_to_a_key: self.writes.unwrap_or(16),
             // The servers may still hold what earlier requests wrote.
-            first_number: number_above(experiment.workloads.other_calls.iter().map(Call::body)),
+            first_number: number_above(experiment.workloads().other_calls.iter().map(Call::body)),
             initial: Json::Null,
         }
     }
@@ -247,7 +248,7 @@ fn introduce(experiment: &mut Experiment, servers: &[NodeName], introduction: &J
             let what = introduction["type"].as_str().unwrap_or_default();
             let finding = experiment.describe(|| RunWarning::NoResponse(server, what.to_owned()).finding());
             // A dead or paused server gets the request when it runs again.
-            let is_down = !experiment.cluster.is_running(server);
+            let is_down = !experiment.cluster().is_running(server);
             experiment.report(finding.excused_if(is_down))?;
         }
     }
@@ -257,7 +258,7 @@ fn introduce(experiment: &mut Experiment, servers: &[NodeName], introduction: &J
 /// Tells a restarted server what the running workload has told all servers at its beginning, such as the topology. The
 /// server may have been dead then. Nobody waits for the answer, because `restart` may appear where no time can pass.
 pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
-    let Some(run) = &experiment.workloads.running else { return Ok(()) };
+    let Some(run) = &experiment.workloads().running else { return Ok(()) };
     if !run.clients.iter().any(|client| client.server == server) {
         return Ok(());
     }
@@ -274,7 +275,7 @@ pub fn introduce_again(experiment: &mut Experiment, server: NodeName) -> Result<
 
 /// Reports a server in the option `servers` that cannot take the requests of the workload.
 fn report_unreachable(experiment: &mut Experiment, server: NodeName) -> Result<(), RunError> {
-    let name = experiment.settings.services.name_of(server);
+    let name = experiment.settings().services.name_of(server);
     let message = format!("the workload cannot reach {name}; name other servers, or add `adapter=` to its `run` line");
     experiment.report(Finding::new(Code::WorkloadCannotReach, message))
 }
@@ -291,31 +292,35 @@ fn obstacle(cluster: &SimulatedCluster, servers: &[NodeName]) -> Option<CommandF
 /// Sends a server a request that belongs to no workload, and waits for the answer. Returns `None` if the answer does
 /// not arrive in time.
 fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<Option<Json>, RunError> {
-    let client = match experiment.workloads.caller {
+    let client = match experiment.workloads().caller {
         Some(client) => client,
-        None => *experiment.workloads.caller.insert(experiment.cluster.add_caller(&experiment.settings.clients)),
+        None => {
+            let reserved = experiment.settings().clients.clone();
+            let caller = experiment.cluster_mut().add_caller(&reserved);
+            *experiment.workloads_mut().caller.insert(caller)
+        }
     };
-    experiment.workloads.caller_messages += 1;
-    let msg_id = experiment.workloads.caller_messages;
+    experiment.workloads_mut().caller_messages += 1;
+    let msg_id = experiment.workloads().caller_messages;
     let mut body = request.clone();
     body["msg_id"] = msg_id.into();
     // No check depends on the order of these calls, so they need no numbers.
-    let begun = Moment { number: 0, at: experiment.cluster.now() };
-    let event = experiment.cluster.next_event_number();
-    experiment.cluster.call(client, server, &body, None)?;
-    let answer = await_answer(experiment, client, msg_id)?;
-    let ended = Some(Moment { number: 0, at: experiment.cluster.now() });
+    let begun = Moment { number: 0, at: experiment.cluster().now() };
+    let event = experiment.cluster().next_event_number();
+    experiment.cluster_mut().call(client, server, &body, None)?;
+    let answer = await_response(experiment, client, msg_id)?;
+    let ended = Some(Moment { number: 0, at: experiment.cluster().now() });
     let outcome = CallOutcome::of_message(answer.clone());
     let call = Call { event, ended, outcome, ..Call::of_message(client, server, request.clone(), begun) };
-    experiment.workloads.other_calls.push(call);
+    experiment.workloads_mut().other_calls.push(call);
     Ok(answer)
 }
 
 /// Waits for the answer to a message of the master. Returns `None` if the answer does not arrive in time.
-fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> Result<Option<Json>, RunError> {
-    let deadline = experiment.cluster.now() + experiment.settings.operation_limit();
+fn await_response(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> Result<Option<Json>, RunError> {
+    let deadline = experiment.cluster().now() + experiment.settings().operation_limit();
     loop {
-        let answers = experiment.cluster.take_answers(client);
+        let answers = experiment.cluster_mut().take_answers(client);
         let answer = answers.into_iter().map(|(_, body)| body).find(|body| body["in_reply_to"] == msg_id);
         if answer.is_some() {
             return Ok(answer);
@@ -329,7 +334,7 @@ fn await_answer(experiment: &mut Experiment, client: NodeName, msg_id: u64) -> R
 /// Ends the running workload, if there is one: waits until its time is over, makes the final requests, checks all
 /// responses, and prints the result.
 pub fn finish_workload(experiment: &mut Experiment) -> Result<(), RunError> {
-    let Some(run) = &experiment.workloads.running else { return Ok(()) };
+    let Some(run) = &experiment.workloads().running else { return Ok(()) };
     let command = run.command.clone();
     // Until the end of this function, output and failures belong to the `workload` command.
     let interrupted = experiment.set_current(command);
@@ -394,7 +399,7 @@ impl Command for Require {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         finish_workload(experiment)?;
-        let Some(FinishedWorkload { name, figures }) = &experiment.workloads.finished else {
+        let Some(FinishedWorkload { name, figures }) = &experiment.workloads().finished else {
             return experiment.conclude("require", CommandFailure::NoWorkload.into());
         };
         let found = figures.iter().find(|(name, _)| *name == self.figure.0).map(|(_, figure)| *figure);
@@ -441,11 +446,11 @@ impl Command for CallServer {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let roles = resolve_roles(experiment, statement, SimulatedCluster::is_alive)?;
         let Some(server) = roles.node_of(&self.server) else { return Ok(()) };
-        if let Some(failure) = obstacle(&experiment.cluster, &[server]) {
+        if let Some(failure) = obstacle(experiment.cluster(), &[server]) {
             return experiment.report_failure(&failure);
         }
         if let Some(workload) = workload_of_request(&self.body) {
-            experiment.reports.tested_workloads.insert(workload);
+            experiment.note_tested_workload(workload);
         }
         let Some(mut answer) = ask(experiment, server, &self.body)? else {
             experiment.note_unanswered(statement.place.line);

@@ -20,11 +20,11 @@ use splitbrain_orchestrator::RunError;
 
 /// Lets time pass until there is a leader, if a command needs one and none was elected yet.
 pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-    experiment.election_wait.began = None;
-    experiment.election_wait.earlier_messages = None;
+    experiment.roles_mut().election_wait.began = None;
+    experiment.roles_mut().election_wait.earlier_messages = None;
     let waits = |statement: &Statement| waits_for_leader(statement) && may_wait(experiment, statement);
     // The lines of a block begin at one instant, so the whole block waits.
-    let is_needed = match (statement.command.phase, &experiment.block) {
+    let is_needed = match (statement.command.phase, experiment.block()) {
         (Phase::BlockEnd, Some(lines)) => lines.iter().any(waits),
         _ => waits(statement),
     };
@@ -39,23 +39,23 @@ pub fn await_first_election(experiment: &mut Experiment, statement: &Statement) 
     }
     let own_limit = own_limit(statement);
     if own_limit.is_some() {
-        experiment.election_wait.began = Some(experiment.cluster.now());
-        experiment.election_wait.earlier_messages = experiment.cluster.sent_messages().cloned();
+        experiment.roles_mut().election_wait.began = Some(experiment.cluster().now());
+        experiment.roles_mut().election_wait.earlier_messages = experiment.cluster().sent_messages().cloned();
     }
-    let limit = own_limit.unwrap_or_else(|| experiment.settings.operation_limit());
+    let limit = own_limit.unwrap_or_else(|| experiment.settings().operation_limit());
     await_leader(experiment, limit)
 }
 
 /// Lets time pass until there is a leader. If `limit` passes first, notes that for the command's warning.
 fn await_leader(experiment: &mut Experiment, limit: Span) -> Result<(), RunError> {
-    let deadline = experiment.cluster.now() + limit;
-    while experiment.cluster.leader().is_none() {
-        let now = experiment.cluster.now();
+    let deadline = experiment.cluster().now() + limit;
+    while experiment.cluster().leader().is_none() {
+        let now = experiment.cluster().now();
         if now >= deadline {
-            experiment.election_wait.expired = Some((now, limit));
+            experiment.roles_mut().election_wait.expired = Some((now, limit));
             break;
         }
-        if experiment.settings.polls_leader() {
+        if experiment.settings().polls_leader() {
             // These servers do not report their role, so they are polled.
             wait(experiment, limits::EXPECTED_GET_AGAIN.min(deadline - now))?;
             detect_leader(experiment)?;
@@ -77,7 +77,7 @@ fn may_wait(experiment: &Experiment, statement: &Statement) -> bool {
     if !statement.command.is_check || own_limit(statement).is_some() {
         return true;
     }
-    !experiment.election_wait.has_script_waited
+    !experiment.roles().election_wait.has_script_waited
         && !statement.action.downcast::<Expect>().is_some_and(Expect::limits_messages)
 }
 

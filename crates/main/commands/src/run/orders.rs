@@ -12,18 +12,17 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::expand_tabs;
 use splitbrain_orchestrator::{LiveOutput, RunError};
 use splitbrain_script::Phase;
+use splitbrain_system::{CommandEnd, CommandTicket, EndedCommand, StartedCommands, cached_test_gap, quoted};
 
 use crate::command::Statement;
 use crate::commands::programs::{SHORTEN_OUTPUT, report_failure};
 use crate::execution::{advance_or_idle, is_fault, only_heals, settle};
-use crate::inspection::quoted;
 use crate::judge::CheckOutcome;
 use crate::membership::check_join;
 use crate::order_parser::OrderParser;
 use crate::printing::print_lines;
 use crate::run::options::OnFinding;
 use crate::run::{Runner, Sequel};
-use crate::state::{CommandEnd, CommandTicket, EndedCommand, StartedCommands, cached_test_gap};
 
 /// Most orders take no virtual time, so a test that polls with them would never reach its timeout.
 const MAX_REQUESTS_IN_AN_INSTANT: u64 = 10_000;
@@ -57,7 +56,7 @@ impl Runner {
         let Some(&(node, ticket)) = started.tickets.first() else {
             return self.experiment.conclude("drive", CheckOutcome::no_evidence("the test could not be started"));
         };
-        let output = self.experiment.node_commands.live_output(ticket).map_err(unreadable_output)?;
+        let output = self.experiment.system().node_commands().live_output(ticket).map_err(unreadable_output)?;
         let incarnation = self.cluster().incarnation(node);
         let earlier_packets = self.cluster().messages_to_servers(node);
         let mut test =
@@ -67,17 +66,17 @@ impl Runner {
         self.print_output(&mut test)?;
         self.print_test_lines(&test.output.partial_line())?;
         if end? == WaitResult::Aborted {
-            self.experiment.node_commands.abort(&mut self.experiment.cluster, ticket)?;
-            self.experiment.cluster.close_endpoint(node)?;
+            self.experiment.system_mut().abort_command(ticket)?;
+            self.experiment.cluster_mut().close_endpoint(node)?;
             return Ok(());
         }
         let has_node_died = self.cluster().incarnation(node) != incarnation;
         // The test has not waited for these responses, but a failure still counts.
-        for request in self.experiment.cluster.close_endpoint(node)? {
+        for request in self.experiment.cluster_mut().close_endpoint(node)? {
             self.handle_request(&mut test, request.body)?;
         }
-        self.experiment.node_commands.note_awaited(ticket, Some(started.source.clone()));
-        let mut ended = self.experiment.node_commands.take(ticket).expect("the test has ended");
+        self.experiment.system_mut().node_commands_mut().note_awaited(ticket, Some(started.source.clone()));
+        let mut ended = self.experiment.system_mut().node_commands_mut().take(ticket).expect("the test has ended");
         if has_node_died && ended.end == CommandEnd::Exited(0) {
             // Requests that were still waiting have been lost with the node.
             ended.end = CommandEnd::NodeDied;
@@ -96,7 +95,7 @@ impl Runner {
         loop {
             settle(&mut self.experiment)?;
             self.print_output(test)?;
-            let Some(deadline) = self.experiment.node_commands.deadline_of(test.ticket) else {
+            let Some(deadline) = self.experiment.system().node_commands().deadline_of(test.ticket) else {
                 return Ok(WaitResult::TestEnded);
             };
             if self.on_finding == OnFinding::SkipRest && self.has_findings() {
@@ -113,12 +112,13 @@ impl Runner {
                 self.experiment.conclude("drive", CommandFailure::InvalidOrder(why).into())?;
                 return Ok(WaitResult::Aborted);
             }
-            if let Some(DriveRequest { connection, body }) = self.experiment.cluster.take_drive_request(test.node) {
+            if let Some(DriveRequest { connection, body }) = self.experiment.cluster_mut().take_drive_request(test.node)
+            {
                 let response = self.handle_request(test, body)?;
-                if self.experiment.node_commands.deadline_of(test.ticket).is_some() {
-                    self.experiment.cluster.respond_to_test(test.node, connection, response)?;
+                if self.experiment.system().node_commands().deadline_of(test.ticket).is_some() {
+                    self.experiment.cluster_mut().respond_to_test(test.node, connection, response)?;
                 }
-            } else if self.cluster().is_paused(test.node) && self.experiment.conditions.is_empty() {
+            } else if self.cluster().is_paused(test.node) && self.experiment.conditions().is_empty() {
                 // Only a `when` command could still resume the node.
                 self.experiment.conclude("drive", CommandFailure::TestPaused(test.node).into())?;
                 return Ok(WaitResult::Aborted);
@@ -153,13 +153,13 @@ impl Runner {
     /// Executes the commands of a request, up to the first that fails.
     fn run_orders(&mut self, test: &mut DrivenTest<'_>, orders: Vec<Statement>) -> Result<DriveResponse, RunError> {
         // The transcript must not attribute earlier changes to these commands.
-        self.experiment.cluster.record(ScriptEvent::Settled)?;
-        self.experiment.reports.response = Some(DriveResponse::new(DriveStatus::Ok, ""));
-        let excused_failures = self.experiment.judge.failures_excused_by_crash();
+        self.experiment.cluster_mut().record(ScriptEvent::Settled)?;
+        self.experiment.begin_response();
+        let excused_failures = self.experiment.judge().failures_excused_by_crash();
         for mut order in orders {
-            let has_failed = self.experiment.reports.response.as_ref().is_some_and(|it| it.status != DriveStatus::Ok);
-            let is_over = has_failed || self.experiment.node_commands.has_timed_out(test.ticket);
-            if is_over && self.experiment.block.is_none() {
+            let has_failed = self.experiment.has_failed_response();
+            let is_over = has_failed || self.experiment.system().node_commands().has_timed_out(test.ticket);
+            if is_over && self.experiment.block().is_none() {
                 break;
             }
             self.order_parser().note_executed(&order);
@@ -168,12 +168,12 @@ impl Runner {
             order.origin = Some(format!("request {} of the test", test.requests).into());
             Self::prepare_experiment(&mut self.experiment, std::slice::from_ref(&order));
             self.run_followed_by(&order, Sequel::Unknown)?;
-            if self.experiment.judge.failures_excused_by_crash() > excused_failures {
-                self.experiment.reports.fail_response("failed: a server has crashed at a disk call");
+            if self.experiment.judge().failures_excused_by_crash() > excused_failures {
+                self.experiment.fail_response("failed: a server has crashed at a disk call");
             }
         }
         self.experiment.set_current(Some(test.started.source.clone()));
-        Ok(self.experiment.reports.response.take().expect("set above"))
+        Ok(self.experiment.take_response().expect("set above"))
     }
 
     fn print_output(&mut self, test: &mut DrivenTest<'_>) -> Result<(), RunError> {
@@ -211,8 +211,9 @@ impl Runner {
         }
         // Traffic within a server's own node is not seen.
         let has_sent =
-            test.node.is_server() || experiment.cluster.messages_to_servers(test.node) > test.earlier_packets;
-        let has_ignored_servers = !experiment.servers.is_empty() && !has_sent && !test.has_ordered_work;
+            test.node.is_server() || experiment.cluster().messages_to_servers(test.node) > test.earlier_packets;
+        let has_ignored_servers =
+            !experiment.system().joined_servers().is_empty() && !has_sent && !test.has_ordered_work;
         if has_ignored_servers && ended.end == CommandEnd::Exited(0) {
             let message = format!("`{command}` never used a server; check that its tests were not skipped");
             experiment.report(Finding::new(Code::ServersUnused, message))?;

@@ -90,8 +90,7 @@ impl Runner {
         // Errors are ignored here: if standard error is closed, nobody can be told. The error of a node needs no hints,
         // because it shows the log.
         if matches!(result, Err(RunError::Limit(_) | RunError::Interrupted)) {
-            let hints = self.experiment.hints.take_rest(&self.experiment.cluster);
-            let _ = self.report_all(hints);
+            let _ = self.experiment.report_remaining_hints();
         }
         // This comes first, because a sanitizer report that the error quotes needs no failure of its own.
         let stopped = result.as_ref().err().map(|error| self.explain(error));
@@ -99,7 +98,7 @@ impl Runner {
             let _ = self.judge_history_so_far();
         }
         let _ = self.experiment.report_last_gaps();
-        let judge = &self.experiment.judge;
+        let judge = self.experiment.judge();
         let stop = result.as_ref().err().map(RunError::verdict);
         let (notes, gaps) = judge.gaps_and_notes().iter().cloned().partition(|it| it.severity == Severity::Note);
         let mut outcome = ScriptOutcome {
@@ -115,15 +114,15 @@ impl Runner {
             unanswered: None,
             storm: self.cluster().conduct().storm.clone(),
             checks: self.checks().clone(),
-            skip_reasons: self.experiment.judge.skip_reasons().clone(),
-            omitted_checks: self.experiment.judge.omissions(),
+            skip_reasons: self.experiment.judge().skip_reasons().clone(),
+            omitted_checks: self.experiment.judge().omissions(),
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
-            lacks_roles: self.experiment.election_wait.lacks_roles,
+            lacks_roles: self.experiment.roles().election_wait.lacks_roles,
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
-            unacknowledged_workloads: self.experiment.judge.unacknowledged_workloads(),
-            failures_excused_by_crash: self.experiment.judge.failures_excused_by_crash(),
+            unacknowledged_workloads: self.experiment.judge().unacknowledged_workloads(),
+            failures_excused_by_crash: self.experiment.judge().failures_excused_by_crash(),
         };
         match result {
             Ok(()) => outcome.unanswered = self.unanswered(),
@@ -144,7 +143,7 @@ impl Runner {
         // The command that was interrupted may be one that must fail.
         self.experiment.on_behalf_of(None, |experiment| {
             check_remaining_responses(experiment)?;
-            if experiment.workloads.running.as_ref().is_some_and(|run| !run.workload.measures_the_end()) {
+            if experiment.workloads().running.as_ref().is_some_and(|run| !run.workload.measures_the_end()) {
                 check_so_far(experiment)?;
             }
             Ok(())
@@ -168,7 +167,7 @@ impl Runner {
 
     /// Returns the built-in services to which the servers may have delegated the work under test.
     fn tested_services(&self) -> BTreeSet<NodeName> {
-        let workloads = &self.experiment.reports.tested_workloads;
+        let workloads = self.experiment.tested_workloads();
         let mut services = self.cluster().used_services();
         services.retain(|service| workloads.iter().any(|workload| Service::implements(*service, workload)));
         services
@@ -185,7 +184,7 @@ impl Runner {
             RunError::Node(_) | RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => error.to_string(),
         };
         let text = reason.lines().next().unwrap_or_default();
-        self.experiment.cluster.record(Event::Stopped { text, reason: error.stop_reason() })
+        self.experiment.cluster_mut().record(Event::Stopped { text, reason: error.stop_reason() })
     }
 
     /// Saves the stacks of programs, and prints those that may explain why the run cannot continue.
@@ -196,8 +195,8 @@ impl Runner {
     /// Returns why the run cannot continue, in words for the user, with the command that was being executed.
     #[must_use]
     pub fn explain(&mut self, error: &RunError) -> String {
-        let cluster = &self.experiment.cluster;
-        let services = &self.experiment.settings.services;
+        let cluster = self.experiment.cluster();
+        let services = &self.experiment.settings().services;
         let hint = services.describe(|| match error {
             RunError::Limit(_) | RunError::Interrupted | RunError::Cancelled => {
                 cluster.flood().or_else(|| cluster.conduct().storm.as_ref().map(MessageStorm::with_hint))
@@ -207,8 +206,8 @@ impl Runner {
         });
         let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
         // A report that this shows gets no failure of its own, so the error must be one that fails the run.
-        let error = services.describe(|| match error {
-            RunError::Node(_) => self.experiment.cluster.explain_by_sanitizers(&error.to_string()),
+        let error = self.experiment.system_mut().with_service_names(|cluster| match error {
+            RunError::Node(_) => cluster.explain_by_sanitizers(&error.to_string()),
             _ => error.to_string(),
         });
         match self.experiment.current() {
@@ -225,41 +224,41 @@ impl Runner {
     /// if there are none.
     #[must_use]
     pub fn unanswered(&self) -> Option<UnansweredOperations> {
-        self.experiment.judge.unanswered(&self.script_name)
+        self.experiment.judge().unanswered(&self.script_name)
     }
 
     /// Returns the names of the checks and workloads that have held.
     pub fn passed_checks(&self) -> impl Iterator<Item = &'static str> {
-        self.experiment.judge.passed_checks()
+        self.experiment.judge().passed_checks()
     }
 
     /// Returns how often a check has decided with evidence about the servers.
     #[must_use]
     pub fn judgments(&self) -> u64 {
-        self.experiment.judge.judgments()
+        self.experiment.judge().judgments()
     }
 
     /// Returns the results of the checks so far.
     #[must_use]
     pub fn checks(&self) -> &CheckCounts {
-        self.experiment.judge.counts()
+        self.experiment.judge().counts()
     }
 
     /// Returns whether a check has failed so far.
     #[must_use]
     pub fn has_findings(&self) -> bool {
-        !self.experiment.judge.failures().is_empty()
+        !self.experiment.judge().failures().is_empty()
     }
 
     /// Returns the worst verdict so far.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
-        self.experiment.judge.verdict()
+        self.experiment.judge().verdict()
     }
 
     /// Returns the gaps and the notes so far.
     #[must_use]
     pub fn gaps(&self) -> &[Finding] {
-        self.experiment.judge.gaps_and_notes()
+        self.experiment.judge().gaps_and_notes()
     }
 }

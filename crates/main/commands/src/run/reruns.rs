@@ -6,10 +6,11 @@
 use std::borrow::Borrow;
 
 use splitbrain_core::base::Span;
+use splitbrain_system::{DEFAULT_SEED, Settings};
 
 use crate::execution::{WaitEnd, settle, wait_until};
 use crate::run::{Runner, RunnerCall};
-use crate::state::{DEFAULT_SEED, Experiment, Settings};
+use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
 impl Runner {
@@ -76,11 +77,8 @@ impl Runner {
         let mut result = call(self);
         let mut reported = None;
         while self.cluster().is_abandoned() {
-            let Experiment { cluster, judge, gap_output, .. } = std::mem::take(&mut self.experiment);
             let settings = Settings::new(self.seed, self.protocol);
-            reported = Some(judge);
-            let cluster = cluster.into_next_attempt(self.seed.unwrap_or(DEFAULT_SEED));
-            self.experiment = Experiment::new(cluster, settings, gap_output.for_next_attempt());
+            reported = Some(self.experiment.begin_next_attempt(self.seed.unwrap_or(DEFAULT_SEED), settings));
             self.has_checked_majority = false;
             self.order_parser = None;
             result = self.replay(&calls).and_then(|()| call(self));
@@ -91,15 +89,15 @@ impl Runner {
             && let Some(judge) = reported
         {
             // The verdict must include the failures that the user has seen.
-            self.experiment.judge.restore_reported(judge);
-            return Err(self.experiment.cluster.give_up_rerun(result.err()));
+            self.experiment.judge_mut().restore_reported(judge);
+            return Err(self.experiment.cluster_mut().give_up_rerun(result.err()));
         }
         result
     }
 
     /// Repeats the calls of earlier attempts on new nodes.
     fn replay(&mut self, calls: &[RunnerCall]) -> Result<(), RunError> {
-        self.experiment.cluster.reset_spawner()?;
+        self.experiment.cluster_mut().reset_spawner()?;
         for call in calls {
             call(self)?;
         }

@@ -11,7 +11,6 @@ use crate::judge::ProgramFailure;
 use crate::run::options::{OnFinding, RunOptions};
 use crate::run::outcome::ScriptOutcome;
 use crate::run::{Runner, Sequel};
-use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram};
 
 /// The most nodes that are started together if each joins by a command of its own.
@@ -58,7 +57,7 @@ fn run_to_end(mut runner: Runner, script: &Script, err: &Sink) -> ScriptOutcome 
         }
         runner.print_stacks(error);
     }
-    outcome.partly_shown_files = std::mem::take(&mut runner.experiment.reports.partly_shown_files);
+    outcome.partly_shown_files = runner.experiment.take_partly_shown_files();
     outcome
 }
 
@@ -96,11 +95,13 @@ impl Runner {
             return Some("--fail-fast");
         }
         // Later lines would only fail as a consequence, and bury the cause.
-        let Experiment { cluster, servers, judge, election_wait, .. } = &self.experiment;
-        let exits = judge.failures().iter().filter(|failure| failure.program == Some(ProgramFailure::Exited));
-        let have_all_exited = !election_wait.has_script_waited
+        let experiment = &self.experiment;
+        let servers = experiment.system().joined_servers();
+        let exits =
+            experiment.judge().failures().iter().filter(|failure| failure.program == Some(ProgramFailure::Exited));
+        let have_all_exited = !experiment.roles().election_wait.has_script_waited
             && exits.count() >= servers.len().max(1)
-            && servers.iter().all(|server| !cluster.runs_program(*server));
+            && servers.iter().all(|server| !experiment.cluster().runs_program(*server));
         (have_all_exited && !servers.is_empty()).then_some("all servers have exited at their start")
     }
 
@@ -112,14 +113,13 @@ impl Runner {
     fn start_together(&mut self, statements: &[Statement]) -> usize {
         let joining = statements.iter().map_while(|statement| statement.action.facts().joins).take(MAX_JOINS_TOGETHER);
         let joining: Vec<_> = joining.collect();
-        let Experiment { cluster, settings, .. } = &mut self.experiment;
-        let known = cluster.node_names();
+        let known = self.cluster().node_names();
         let new: BTreeSet<_> = joining.iter().copied().filter(|name| !known.contains(name)).collect();
         if new.len() > 1
-            && let program @ ServerProgram::Protocol(_) = &settings.server_program
+            && let program @ ServerProgram::Protocol(_) = self.experiment.settings().server_program.clone()
         {
             // An error is ignored here, because the command that joins the node runs into it again.
-            let _ = cluster.prepare(&Vec::from_iter(new), program);
+            let _ = self.experiment.cluster_mut().prepare(&Vec::from_iter(new), &program);
         }
         joining.len()
     }

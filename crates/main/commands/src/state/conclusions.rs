@@ -26,13 +26,13 @@ impl Experiment {
     pub fn report_outcome(&mut self, name: &str, outcome: CheckOutcome) -> Result<(), RunError> {
         match outcome {
             CheckOutcome::Held(examined) => {
-                log::debug!(target: SCRIPT, "t={} `{name}` held: {}", self.cluster.now(), examined.description());
+                log::debug!(target: SCRIPT, "t={} `{name}` held: {}", self.system.cluster().now(), examined.description());
                 Ok(())
             }
             CheckOutcome::Violated(violation) => self.report_violation(name, violation),
             CheckOutcome::Undecided(cause) => self.report(cause.into_finding(name)),
             CheckOutcome::NotApplicable(reason) => {
-                log::debug!(target: SCRIPT, "t={} `{name}` was skipped: {reason}", self.cluster.now());
+                log::debug!(target: SCRIPT, "t={} `{name}` was skipped: {reason}", self.system.cluster().now());
                 Ok(())
             }
         }

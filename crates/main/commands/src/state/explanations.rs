@@ -13,9 +13,10 @@ use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_logs::exception_in_file_after;
 use splitbrain_orchestrator::{Quoted, SystemPart};
 use splitbrain_protocols::Consistency;
+use splitbrain_system::OperationTicket;
 
 use crate::explanation::{Explainer, FailureSubject, RunJournal, ServersNeeded};
-use crate::state::{Experiment, OperationTicket};
+use crate::state::Experiment;
 
 /// The most failures that are explained in a run, and the most timeouts. Each explanation reads the whole journal.
 const MAX_EXPLANATIONS: usize = 200;
@@ -98,14 +99,14 @@ impl Experiment {
             return;
         }
         let journal = Rc::default();
-        self.cluster.add_observer_for_attempt(RunJournal::observer(&journal));
+        self.system.cluster_mut().add_observer_for_attempt(RunJournal::observer(&journal));
         self.explanations.journal = Some(journal);
     }
 
     /// Notes an operation that the current command is about to submit.
-    pub fn note_submission(&mut self, client: NodeName, operation: &Operation) {
+    pub fn add_to_journal(&mut self, client: NodeName, operation: &Operation) {
         let line = self.current_line();
-        let joined = match self.client_links.servers_of(client)[..] {
+        let joined = match self.system.client_links().servers_of(client)[..] {
             [only] => Some(only),
             _ => None,
         };
@@ -115,10 +116,11 @@ impl Experiment {
         });
         // The logs of other servers are searched as a whole, for a hint.
         if let Some(index) = noted
-            && self.settings.is_sampled()
+            && self.system.settings().is_sampled()
         {
-            let length_of = |server: &NodeName| Some((*server, self.cluster.log_path(*server)?.metadata().ok()?.len()));
-            let lengths = self.servers.iter().filter_map(length_of).collect();
+            let length_of =
+                |server: &NodeName| Some((*server, self.system.cluster().log_path(*server)?.metadata().ok()?.len()));
+            let lengths = self.system.joined_servers().iter().filter_map(length_of).collect();
             self.explanations.log_lengths.insert(client, (index, lengths));
         }
     }
@@ -146,7 +148,7 @@ impl Experiment {
         if self.explanations.failures > MAX_EXPLANATIONS {
             return Vec::new();
         }
-        let now = self.cluster.next_event_number();
+        let now = self.system.cluster().next_event_number();
         self.explain_with(|experiment, journal| {
             let wrong = problem.and_then(|problem| journal.operation_of(*problem.wrong.last()?));
             let follows_checker = subject.is_none();
@@ -182,7 +184,7 @@ impl Experiment {
     /// Returns a failure with its explanation, as the terminal shows it.
     pub(super) fn abridge_failure(&mut self, line: usize, text: &str, is_log: bool, explanation: &[String]) -> String {
         // The script alone may not name the user's servers, but the run directory has their run.
-        let text = match self.settings.server_program.spec() {
+        let text = match self.system.settings().server_program.spec() {
             Some(_) => text.replace(&format!("{SHOW_ANY_SCRIPT} --why"), "to the `show` command below, add --why"),
             None => text.to_owned(),
         };
@@ -205,34 +207,36 @@ impl Experiment {
     fn explain_with(&self, explain: impl FnOnce(&Self, &RunJournal) -> Vec<String>) -> Vec<String> {
         let Some(journal) = &self.explanations.journal else { return Vec::new() };
         let journal = journal.borrow();
-        self.settings.services.describe(|| explain(self, &journal))
+        self.system.settings().services.describe(|| explain(self, &journal))
     }
 
     /// Returns the explainer for the operation with this index, or for none.
     fn explainer<'j>(&self, journal: &'j RunJournal, index: Option<usize>) -> Explainer<'j> {
         let record = index.map(|index| &journal.operations()[index]);
-        let spec = record.and_then(|record| self.cluster.spec_of(record.client));
+        let spec = record.and_then(|record| self.system.cluster().spec_of(record.client));
         let needed = match self.consistency() {
             Consistency::Consensus => ServersNeeded::Quorum,
             Consistency::Eventual if spec.is_some_and(|spec| spec.agreement.is_none()) => ServersNeeded::Unknown,
             Consistency::Eventual => ServersNeeded::OwnServer,
         };
-        let replicas = self.replicas();
-        let mut members = self.members();
-        members.retain(|member| replicas.contains(member) || !self.servers.contains(member));
+        let replicas = self.system.replicas();
+        let mut members = self.system.members();
+        members.retain(|member| replicas.contains(member) || !self.system.joined_servers().contains(member));
         let has_workload =
-            self.workloads.caller.is_some() || self.evidence.as_ref().is_some_and(|it| it.has_workload());
+            self.workloads.caller.is_some() || self.system.evidence().is_some_and(|it| it.has_workload());
         Explainer {
             journal,
             members,
-            quorum: self.majority(),
-            now: self.cluster.now(),
+            quorum: self.system.majority(),
+            now: self.system.cluster().now(),
             needed,
             follows_checker: false,
-            has_other_writers: self.has_other_writers || has_workload,
-            knows_servers: !record.is_some_and(|it| self.has_client_console(it.client, SystemPart::of(&it.operation))),
-            are_programs_silent: self.settings.server_program.spec().is_some() && self.cluster.server_messages() == 0,
-            has_sockets: self.settings.is_sampled(),
+            has_other_writers: self.system.has_other_writers() || has_workload,
+            knows_servers: !record
+                .is_some_and(|it| self.system.has_client_console(it.client, SystemPart::of(&it.operation))),
+            are_programs_silent: self.system.settings().server_program.spec().is_some()
+                && self.system.cluster().server_messages() == 0,
+            has_sockets: self.system.settings().is_sampled(),
         }
     }
 
@@ -243,7 +247,7 @@ impl Experiment {
         let error = match &record.end {
             None => ErrorCode::TIMEOUT,
             Some(end) => match &end.completion {
-                Completion::Error(error) if end.moment.at == self.cluster.now() => error.code,
+                Completion::Error(error) if end.moment.at == self.system.cluster().now() => error.code,
                 Completion::Error(_) | Completion::Ok(_) => return Vec::new(),
             },
         };
@@ -265,18 +269,20 @@ impl Experiment {
     fn describe_exception(&self, client: NodeName, index: usize) -> Option<String> {
         let (_, lengths) = self.explanations.log_lengths.get(&client).filter(|(last, _)| *last == index)?;
         lengths.iter().find_map(|&(server, length)| {
-            let exception = exception_in_file_after(self.cluster.log_path(server)?, length)?;
+            let exception = exception_in_file_after(self.system.cluster().log_path(server)?, length)?;
             Some(format!("meanwhile, {server} logged an exception: {}", Quoted::whole(&exception)))
         })
     }
 
     /// Returns who claims to lead, if the servers report that without being asked.
     fn describe_leaders(&self) -> Option<String> {
-        let role_of = |server: &NodeName| self.cluster.reported_status(*server).role;
-        if self.settings.is_sampled() || self.servers.iter().all(|server| role_of(server).is_none()) {
+        let role_of = |server: &NodeName| self.system.cluster().reported_status(*server).role;
+        if self.system.settings().is_sampled()
+            || self.system.joined_servers().iter().all(|server| role_of(server).is_none())
+        {
             return None;
         }
-        let leaders = self.servers.iter().filter(|server| role_of(server) == Some(ServerRole::Leader));
+        let leaders = self.system.joined_servers().iter().filter(|server| role_of(server) == Some(ServerRole::Leader));
         let leaders: Vec<_> = leaders.map(ToString::to_string).collect();
         let who = if leaders.is_empty() { "no server".to_owned() } else { leaders.join(" and ") };
         Some(format!("at that time, {who} claimed to be the leader"))
@@ -287,7 +293,7 @@ impl Experiment {
         let timeout = self.explanations.election_timeout?;
         let round_trips = self.round_trips();
         let mut running = explainer.members.clone();
-        running.retain(|member| self.cluster.is_running(*member));
+        running.retain(|member| self.system.cluster().is_running(*member));
         let slowest_of_quorum = |one: NodeName| {
             let to = |other: NodeName| round_trips.get(&(one.min(other), one.max(other))).copied().unwrap_or_default();
             let mut trips: Vec<_> = running.iter().map(|other| (to(*other), one, *other)).collect();
@@ -307,7 +313,7 @@ impl Experiment {
     /// Returns the sum of the delays in both directions for each pair of nodes that has any. The lower node is first.
     fn round_trips(&self) -> BTreeMap<(NodeName, NodeName), Span> {
         let mut round_trips = BTreeMap::<_, Span>::new();
-        for ((from, to), state) in self.cluster.link_states() {
+        for ((from, to), state) in self.system.cluster().link_states() {
             for rule in state.faults.iter().filter(|rule| rule.is_for_whole_link()) {
                 if let LinkFault::Delay(delay) = rule.fault {
                     let round_trip = round_trips.entry((from.min(to), from.max(to))).or_default();
@@ -320,14 +326,14 @@ impl Experiment {
 
     /// Returns the commands that give a client a server again, if it has none.
     pub fn how_to_reconnect(&self, client: NodeName) -> Option<String> {
-        if !self.servers_of(client).is_empty() {
+        if !self.system.servers_of(client).is_empty() {
             return None;
         }
         // Under gossip another server may lack what the client has written.
-        let server = *self.client_links.last_servers.get(&client)?;
-        let first = if !self.cluster.is_alive(server) {
+        let server = *self.system.client_links().last_servers.get(&client)?;
+        let first = if !self.system.cluster().is_alive(server) {
             format!("`restart {server}`, then ")
-        } else if self.cluster.is_paused(server) {
+        } else if self.system.cluster().is_paused(server) {
             format!("`resume {server}`, then ")
         } else {
             String::new()

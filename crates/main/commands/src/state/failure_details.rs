@@ -8,7 +8,7 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::{error_line, expand_tabs, failure_template, telling_lines};
 
 use crate::judge::{FailureDetails, FailureIdentity};
-use crate::state::node_commands::{CommandEnd, EndedCommand};
+use splitbrain_system::{CommandEnd, EndedCommand};
 
 const MAX_LINE_CHARACTERS: usize = 200;
 

@@ -13,7 +13,7 @@ use splitbrain_core::wording::RunWarning;
 
 use crate::judge::{LineRole, RenderedViolation};
 use crate::state::{Experiment, MessageSource, MessageTally};
-use splitbrain_orchestrator::RunError;
+use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 /// Where gaps are printed.
 #[derive(Default)]
@@ -48,7 +48,7 @@ impl GapOutput {
 impl Experiment {
     /// Returns standard error and the name of the script, unless an earlier attempt has printed this part of the run.
     pub fn error_output(&self) -> Option<&(Sink, String)> {
-        if self.cluster.is_repeating() { None } else { self.gap_output.output.as_ref() }
+        if self.system.cluster().is_repeating() { None } else { self.gap_output.output.as_ref() }
     }
 
     /// Reports a finding, by default at the current command. A message that names servers is [rendered](Self::render).
@@ -92,9 +92,9 @@ impl Experiment {
     /// Reports that the operation in this line has failed as `what` says, unless the script expects that or a fault can
     /// explain it.
     pub fn report_unless_explained(&mut self, what: &str, line: usize, is_optional: bool) -> Result<(), RunError> {
-        let lacks_members = self.members().len() > self.servers.len();
+        let lacks_members = self.system.members().len() > self.system.joined_servers().len();
         let is_required = self.expects_failure() || self.reports.expects_success;
-        if is_required || self.last_fault.is_some() || lacks_members || self.has_active_fault() {
+        if is_required || self.faults.last_change.is_some() || lacks_members || self.has_active_fault() {
             return Ok(());
         }
         let message = format!("{what}, although no fault had been injected; if it is meant to fail, put `!` before it");
@@ -122,7 +122,7 @@ impl Experiment {
         let line = finding.line.unwrap_or_default();
         let is_printed = self.count_message(line, &whole.to_string());
         let explanation = &if is_printed { self.explanations.abridge(line, explanation) } else { String::new() };
-        self.cluster.record(ScriptEvent::Warning { finding: &finding, details, explanation })?;
+        self.system.cluster_mut().record(ScriptEvent::Warning { finding: &finding, details, explanation })?;
         if is_printed {
             self.print_origin(line, &whole.message, self.reports.is_about_earlier_command)?;
         }
@@ -138,7 +138,7 @@ impl Experiment {
 
     /// Prints a finding that is no event.
     fn print_finding(&mut self, finding: &Finding) -> Result<(), RunError> {
-        self.cluster.publish_gap(finding);
+        self.system.cluster_mut().publish_gap(finding);
         if let Some((err, script)) = self.error_output() {
             err.line(finding.in_script(script))?;
         }
@@ -148,9 +148,26 @@ impl Experiment {
         }
     }
 
+    /// Reports the hints that cannot wait, because the run may never reach its end.
+    pub fn report_urgent_hints(&mut self) -> Result<(), RunError> {
+        let hints = self.hints.take_urgent(self.system.cluster());
+        self.report_all(hints)
+    }
+
+    /// Reports the hints that no failure has shown.
+    pub fn report_remaining_hints(&mut self) -> Result<(), RunError> {
+        let hints = self.hints.take_rest(self.system.cluster());
+        self.report_all(hints)
+    }
+
+    /// Returns whether standard error goes to the same place as the output of commands.
+    pub fn has_errors_beside_output(&self) -> bool {
+        self.gap_output.is_beside_output
+    }
+
     /// Reports the gaps that the cluster has found since the last call.
     pub fn report_cluster_gaps(&mut self) -> Result<(), RunError> {
-        for gap in self.cluster.take_gaps() {
+        for gap in self.system.cluster_mut().take_gaps() {
             self.report(gap)?;
         }
         Ok(())
@@ -158,13 +175,13 @@ impl Experiment {
 
     /// Passes on the reports of sanitizers that no failure has shown.
     pub fn report_sanitizer_gaps(&mut self) -> Result<(), RunError> {
-        let gaps = self.settings.services.describe(|| self.cluster.take_sanitizer_reports());
+        let gaps = self.system.with_service_names(SimulatedCluster::take_sanitizer_reports);
         self.report_all(gaps)
     }
 
     /// Reports the gaps that programs can cause until they have exited.
     pub fn report_gaps_of_programs(&mut self) -> Result<(), RunError> {
-        let gaps = self.cluster.gaps_after_wipes();
+        let gaps = self.system.cluster().gaps_after_wipes();
         self.report_all(gaps)?;
         self.report_sanitizer_gaps()
     }
@@ -179,11 +196,11 @@ impl Experiment {
     /// Reports all remaining gaps, at the end of the run.
     pub fn report_last_gaps(&mut self) -> Result<(), RunError> {
         // Some fallbacks matter only because of what a node has done since its start.
-        self.report_all(self.cluster.host_fallbacks())?;
+        self.report_all(self.system.cluster().host_fallbacks())?;
         self.report_gaps_of_programs()?;
         self.report_cluster_gaps()?;
         // Assertions are checks that run all the time.
-        if self.cluster.assertions().can_fail() {
+        if self.system.cluster().assertions().can_fail() {
             self.judge.plan_line(0, LineRole::LastingCheck);
         }
         self.report_raised_gaps()

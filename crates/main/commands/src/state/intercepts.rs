@@ -102,18 +102,18 @@ impl InterceptCommand {
 impl Experiment {
     /// Begins the faults whose calls have just been sent. Returns whether there were any.
     pub fn begin_call_faults(&mut self) -> Result<bool, RunError> {
-        let triggered = self.cluster.take_trapped_calls();
-        let now = self.cluster.now();
+        let triggered = self.system.cluster_mut().take_trapped_calls();
+        let now = self.system.cluster().now();
         for (id, call) in &triggered {
             let command = self.intercepts.commands[*id];
             let [caller, callee] = [call.caller, call.callee].map(|node| self.render(node));
             let text = &command.fault.describe(&caller, &callee, &call.event.name.text, Some(command.duration));
-            self.cluster.record(ScriptEvent::ConditionMet { text, display: text })?;
-            self.intercepts.fired.push(FiredCall::new(&self.cluster, call));
+            self.system.cluster_mut().record(ScriptEvent::ConditionMet { text, display: text })?;
+            self.intercepts.fired.push(FiredCall::new(self.system.cluster(), call));
             self.judge.note_triggered_fault();
             self.intercepts.needs_health_check = true;
-            self.last_fault = Some(now);
-            self.node_commands.may_excuse_load |= self.fault_periods.is_open;
+            self.faults.last_change = Some(now);
+            self.system.node_commands_mut().may_excuse_load |= self.faults.is_in_period;
             for (after, step) in command.steps(call) {
                 self.intercepts.recovered_at = self.intercepts.recovered_at.max(now + after + RECOVERY_TIME);
                 if after == Span(0) {
@@ -122,16 +122,16 @@ impl Experiment {
                     self.intercepts.steps.entry(now + after).or_default().push((*id, step));
                 }
             }
-            self.node_commands.count_limits_from(self.intercepts.recovered_at);
+            self.system.node_commands_mut().count_limits_from(self.intercepts.recovered_at);
         }
         Ok(!triggered.is_empty())
     }
 
     /// Takes the steps that are due.
     pub fn continue_call_faults(&mut self) -> Result<(), RunError> {
-        let now = self.cluster.now();
+        let now = self.system.cluster().now();
         while let Some(due) = self.intercepts.steps.first_entry().filter(|first| *first.key() <= now) {
-            self.last_fault = Some(now);
+            self.faults.last_change = Some(now);
             for (id, step) in due.remove() {
                 self.take_fault_step(id, step)?;
             }
@@ -140,7 +140,7 @@ impl Experiment {
     }
 
     fn take_fault_step(&mut self, id: usize, step: FaultStep) -> Result<(), RunError> {
-        let cluster = &mut self.cluster;
+        let cluster = self.system.cluster_mut();
         match step {
             FaultStep::Release => cluster.release_call(id),
             FaultStep::Pause(node) if cluster.is_running(node) => {
@@ -176,7 +176,7 @@ impl Experiment {
 
     /// Removes the traps whose calls have not come, with a gap for each.
     pub fn cancel_intercepts(&mut self) -> Result<(), RunError> {
-        for (id, trap) in self.cluster.end_fault_period() {
+        for (id, trap) in self.system.cluster_mut().end_fault_period() {
             let message = format!(
                 "`intercept` had no effect, because no such call `{}` came; take its name from `master show`, or \
                  sweep again if the program has changed",

@@ -6,7 +6,7 @@ use splitbrain_core::base::{NodeName, Time, limits};
 use splitbrain_core::finding::{Code, Finding};
 
 use crate::state::Experiment;
-use crate::state::compared_outputs::{ComparedOutput, ComparedOutputs};
+use crate::state::console_checks::{ComparedOutput, ComparedOutputs};
 use splitbrain_orchestrator::RunError;
 
 impl Experiment {
@@ -15,7 +15,7 @@ impl Experiment {
         self.recheck_outputs()?;
         let mut servers = Vec::new();
         for &server in names {
-            let Some(output) = self.cluster.console_output(server)? else { return Ok(()) };
+            let Some(output) = self.system.cluster_mut().console_output(server)? else { return Ok(()) };
             // Without a typed line there is no response to follow.
             if !output.has_had_input() {
                 return Ok(());
@@ -23,24 +23,26 @@ impl Experiment {
             let end = output.all().end;
             servers.push(ComparedOutput { server, checked_end: end, end, response: output.response() });
         }
-        let was_early = names.iter().any(|server| self.cluster.is_handling_line(*server));
-        self.compared_outputs =
-            Some(ComparedOutputs { line: self.current_line(), at: self.cluster.now(), servers, was_early });
+        let was_early = names.iter().any(|server| self.system.cluster().is_handling_line(*server));
+        self.consoles.compared_outputs =
+            Some(ComparedOutputs { line: self.current_line(), at: self.system.cluster().now(), servers, was_early });
         Ok(())
     }
 
     /// Returns how long to wait for the responses, if a program is still at work on one.
     pub fn deadline_of_compared_outputs(&self) -> Option<Time> {
-        let compared = self.compared_outputs.as_ref()?;
-        let is_responding = compared.servers.iter().any(|output| self.cluster.is_handling_line(output.server));
+        let compared = self.consoles.compared_outputs.as_ref()?;
+        let is_responding = compared.servers.iter().any(|output| self.system.cluster().is_handling_line(output.server));
         if is_responding { Some(compared.at + limits::CONSOLE_READ) } else { None }
     }
 
     /// Takes in the output of the last event, unless it comes too late to be part of a response.
     pub fn follow_compared_outputs(&mut self) -> Result<(), RunError> {
-        let Some(&ComparedOutputs { at, was_early, .. }) = self.compared_outputs.as_ref() else { return Ok(()) };
+        let Some(&ComparedOutputs { at, was_early, .. }) = self.consoles.compared_outputs.as_ref() else {
+            return Ok(());
+        };
         let limit = if was_early { limits::CONSOLE_READ } else { limits::CONSOLE_RESPONSE };
-        if self.cluster.now() > at + limit {
+        if self.system.cluster().now() > at + limit {
             return self.recheck_outputs();
         }
         self.read_compared_outputs()?;
@@ -53,7 +55,7 @@ impl Experiment {
     /// Stops following the responses, and reports a gap if they differ now or are unfinished.
     pub fn recheck_outputs(&mut self) -> Result<(), RunError> {
         let is_unfinished = self.deadline_of_compared_outputs().is_some();
-        let Some(ComparedOutputs { line, servers, was_early, .. }) = self.compared_outputs.take() else {
+        let Some(ComparedOutputs { line, servers, was_early, .. }) = self.consoles.compared_outputs.take() else {
             return Ok(());
         };
         // What only some idle servers print later is more likely a log line than the rest of a response.
@@ -75,9 +77,9 @@ impl Experiment {
     }
 
     fn read_compared_outputs(&mut self) -> Result<(), RunError> {
-        let Some(outputs) = &mut self.compared_outputs else { return Ok(()) };
+        let Some(outputs) = &mut self.consoles.compared_outputs else { return Ok(()) };
         for compared in &mut outputs.servers {
-            if let Some(output) = self.cluster.console_output(compared.server)?
+            if let Some(output) = self.system.cluster_mut().console_output(compared.server)?
                 && output.all().end != compared.end
             {
                 compared.end = output.all().end;

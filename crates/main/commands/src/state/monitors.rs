@@ -13,11 +13,11 @@ impl Experiment {
         wait: impl FnOnce(&mut Self) -> Result<T, RunError>,
     ) -> Result<T, RunError> {
         self.monitor = Some(monitor);
-        self.cluster.set_monitored(true);
+        self.system.cluster_mut().set_monitored(true);
         let result = self.run_monitor().and_then(|()| wait(self));
         // The prompt continues after a cancelled command.
         self.monitor = None;
-        self.cluster.set_monitored(false);
+        self.system.cluster_mut().set_monitored(false);
         result
     }
 

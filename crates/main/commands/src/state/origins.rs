@@ -2,9 +2,9 @@
 //! have the line of the main script.
 
 use crate::command::Statement;
-use crate::inspection::quoted;
 use crate::state::{Experiment, MessageSource};
 use splitbrain_orchestrator::RunError;
+use splitbrain_system::quoted;
 
 /// The most commands that are listed after one message.
 const MAX_CANDIDATES: usize = 3;
@@ -14,7 +14,7 @@ impl Experiment {
     pub fn note_origin(&mut self, statement: &Statement) {
         let Some(origin) = &statement.origin else { return };
         for one in statement.and_nested() {
-            let (latest, runs) = self.origins.entry((one.place.line, one.canonical_without_may())).or_default();
+            let (latest, runs) = self.reports.origins.entry((one.place.line, one.canonical_without_may())).or_default();
             latest.clone_from(origin);
             *runs += 1;
         }
@@ -23,7 +23,7 @@ impl Experiment {
     /// Returns a note on the origin of the current command, if it is repeated or included.
     pub fn origin_note(&self) -> Option<String> {
         let command = self.current()?;
-        let (origin, _) = self.origins.get(command)?;
+        let (origin, _) = self.reports.origins.get(command)?;
         // No file shows the text of an order.
         if self.reports.response.is_some() {
             return Some(format!("note: `{}` is at {origin}", quoted(&command.1)));
@@ -34,7 +34,7 @@ impl Experiment {
     /// Counts a warning or failure that is about to be recorded. Returns whether it will be printed.
     pub(super) fn count_message(&mut self, line: usize, text: &str) -> bool {
         let command = self.current().filter(|(current, _)| *current == line);
-        let origin = command.and_then(|command| self.origins.get(command));
+        let origin = command.and_then(|command| self.reports.origins.get(command));
         let source = origin.map(|(origin, _)| MessageSource::of(origin)).unwrap_or_default();
         let is_printed = self.gap_output.annotated.add(line, &source, text);
         self.gap_output.source.replace(source);
@@ -45,7 +45,8 @@ impl Experiment {
     /// or else the only one.
     fn earlier_origin_notes(&self, line: usize, message: &str) -> Vec<String> {
         let starting_with = |start: &str| -> Vec<_> {
-            let commands = self.origins.range((line, start.to_owned())..(line, format!("{start}{}", char::MAX)));
+            let commands =
+                self.reports.origins.range((line, start.to_owned())..(line, format!("{start}{}", char::MAX)));
             commands.take(MAX_CANDIDATES + 1).collect()
         };
         let mut candidates = starting_with("");

@@ -16,7 +16,8 @@ const MAX_COMMANDS: usize = 5;
 impl Experiment {
     /// Shows the output of the commands that a stop of the run interrupts.
     pub fn print_unfinished_output(&mut self) {
-        for (node, command, tail) in self.node_commands.unfinished_output().into_iter().take(MAX_COMMANDS) {
+        for (node, command, tail) in self.system.node_commands_mut().unfinished_output().into_iter().take(MAX_COMMANDS)
+        {
             self.print_tail(node, &command, &tail);
         }
     }

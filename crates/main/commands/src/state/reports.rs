@@ -3,7 +3,7 @@
 //! A command may be interrupted: by a `when` command whose condition comes true, or by a wrong answer to a workload.
 //! Reports during the interruption belong to the other command.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use splitbrain_core::base::{NodeName, limits};
@@ -14,11 +14,11 @@ use splitbrain_core::wire::drive::{DriveResponse, DriveStatus};
 use splitbrain_core::wire::{Completion, ErrorCode, printed};
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::Phase;
+use splitbrain_system::{OperationTicket, StartedCommands, quoted};
 
-use crate::inspection::quoted;
 use crate::judge::{FailureDetails, ProgramFailure, RenderedViolation, ScriptFailure};
 use crate::state::fired_calls::describe_fired_calls;
-use crate::state::{Experiment, OperationCommand, OperationTicket, StartedCommands};
+use crate::state::{Experiment, OperationCommand};
 use splitbrain_orchestrator::{RunError, ShownBlock, StackDigest};
 use splitbrain_proxy::FaultId;
 
@@ -31,28 +31,30 @@ pub struct Reports {
     /// The current command. `None` at the end of the run.
     current: Option<CommandName>,
     /// Set while a command after `!` is executed.
-    pub expected_failure: Option<ExpectedFailure>,
+    expected_failure: Option<ExpectedFailure>,
     /// Set while a command after `must` is executed.
-    pub expects_success: bool,
+    pub(super) expects_success: bool,
     /// Set while a command after `may` is executed.
-    pub is_optional: bool,
+    is_optional: bool,
     /// Whether no line follows the current one.
-    pub is_last_line: bool,
+    is_last_line: bool,
     /// Set while faults without effect are reported, which may be from other commands of the current line.
     pub(super) is_about_earlier_command: bool,
     /// Whether a command has failed since this was last reset. `must` checks it.
-    pub has_failed: bool,
+    has_failed: bool,
     /// The output of a line of a `par` block. It is printed when all earlier lines have printed theirs. `None` while no
     /// output is kept back.
-    pub buffer: Option<Vec<BufferedOutput>>,
+    buffer: Option<Vec<BufferedOutput>>,
     /// The details of the failure that the current command is about to report.
-    pub details: Option<FailureDetails>,
+    pub(super) details: Option<FailureDetails>,
     /// The names of the workloads whose kinds of requests servers have got, from any command.
-    pub tested_workloads: BTreeSet<&'static str>,
+    tested_workloads: BTreeSet<&'static str>,
     /// What a test gets back, while its orders run. An observer could not collect this, because reruns mute the trace.
-    pub response: Option<DriveResponse>,
+    pub(super) response: Option<DriveResponse>,
     /// The files in the run directory with output of which the user has seen only the end.
-    pub partly_shown_files: Vec<String>,
+    pub(super) partly_shown_files: Vec<String>,
+    /// For the line and text of each repeated or included command: its latest origin, and how often it has run.
+    pub(super) origins: BTreeMap<(usize, String), (Box<str>, usize)>,
 }
 
 impl Reports {
@@ -62,7 +64,7 @@ impl Reports {
         }
     }
 
-    pub fn fail_response(&mut self, text: impl fmt::Display) {
+    pub(super) fn fail_response(&mut self, text: impl fmt::Display) {
         self.add_to_response(text);
         if let Some(response) = &mut self.response {
             response.status = DriveStatus::Conflict;
@@ -139,7 +141,7 @@ impl Experiment {
 
     /// Makes another command the current one. Returns the one before.
     pub fn set_current(&mut self, command: Option<CommandName>) -> Option<CommandName> {
-        self.cluster.note_line(command.as_ref().map_or(0, |(line, _)| *line));
+        self.system.note_line(command.as_ref().map_or(0, |(line, _)| *line));
         self.explanations.subject = None;
         std::mem::replace(&mut self.reports.current, command)
     }
@@ -169,6 +171,115 @@ impl Experiment {
         self.reports.is_optional
     }
 
+    /// Calls `act`, whose misses are notes if it or the current command `is_optional`.
+    pub fn optional_if<T>(&mut self, is_optional: bool, act: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = self.reports.is_optional;
+        self.reports.is_optional |= is_optional;
+        let result = act(self);
+        self.reports.is_optional = outer;
+        result
+    }
+
+    /// Calls `act` as a command after `must`. Returns whether it has failed.
+    pub fn expecting_success(&mut self, act: impl FnOnce(&mut Self) -> Result<(), RunError>) -> Result<bool, RunError> {
+        self.reports.has_failed = false;
+        let outer = std::mem::replace(&mut self.reports.expects_success, true);
+        let result = act(self);
+        self.reports.expects_success = outer;
+        result.map(|()| self.reports.has_failed)
+    }
+
+    /// Calls `act` as a command of this phase after `!`. Returns what it has done.
+    pub fn expecting_failure(
+        &mut self,
+        phase: Phase,
+        act: impl FnOnce(&mut Self) -> Result<(), RunError>,
+    ) -> Result<ExpectedFailure, RunError> {
+        self.reports.has_failed = false;
+        self.reports.expected_failure = Some(ExpectedFailure { phase, ..ExpectedFailure::default() });
+        let result = act(self);
+        let expected = self.reports.expected_failure.take().expect("set above");
+        result.map(|()| expected)
+    }
+
+    /// Calls `act` outside of the `!` of the current command. If it fails, that still counts for the `!`.
+    pub fn outside_negation<T>(&mut self, act: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = self.reports.expected_failure.take();
+        let result = act(self);
+        self.reports.expected_failure = outer;
+        if self.reports.has_failed {
+            self.note_failure();
+        }
+        result
+    }
+
+    /// Calls `act` as a line of a `par` block. Returns its output, and whether it has failed.
+    pub fn buffering(
+        &mut self,
+        act: impl FnOnce(&mut Self) -> Result<(), RunError>,
+    ) -> Result<(Vec<BufferedOutput>, bool), RunError> {
+        self.reports.buffer = Some(Vec::new());
+        self.reports.has_failed = false;
+        let result = act(self);
+        // The buffer is taken even after an error: later output must not be kept back.
+        let outputs = self.reports.buffer.take().unwrap_or_default();
+        result.map(|()| (outputs, self.reports.has_failed))
+    }
+
+    /// Returns the output that is kept back, if the current command is a line of a `par` block.
+    pub fn output_buffer(&mut self) -> Option<&mut Vec<BufferedOutput>> {
+        self.reports.buffer.as_mut()
+    }
+
+    /// Collects what commands report from now on, as the response to a test.
+    pub fn begin_response(&mut self) {
+        self.reports.response = Some(DriveResponse::new(DriveStatus::Ok, ""));
+    }
+
+    pub fn fail_response(&mut self, text: &str) {
+        self.reports.fail_response(text);
+    }
+
+    pub fn has_failed_response(&self) -> bool {
+        self.reports.response.as_ref().is_some_and(|response| response.status != DriveStatus::Ok)
+    }
+
+    pub fn take_response(&mut self) -> Option<DriveResponse> {
+        self.reports.response.take()
+    }
+
+    /// Sets the details of the failure that the current command is about to report.
+    pub fn set_failure_details(&mut self, details: FailureDetails) {
+        self.reports.details = Some(details);
+    }
+
+    /// Notes that servers get the requests of the workload with this name.
+    pub fn note_tested_workload(&mut self, name: &'static str) {
+        self.reports.tested_workloads.insert(name);
+    }
+
+    pub fn tested_workloads(&self) -> &BTreeSet<&'static str> {
+        &self.reports.tested_workloads
+    }
+
+    pub fn take_partly_shown_files(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.reports.partly_shown_files)
+    }
+
+    pub fn set_last_line(&mut self, is_last: bool) {
+        self.reports.is_last_line = is_last;
+    }
+
+    /// Returns whether no line follows the current one.
+    pub fn is_last_line(&self) -> bool {
+        self.reports.is_last_line
+    }
+
+    /// Returns whether the current command must succeed.
+    pub fn expects_success(&self) -> bool {
+        self.reports.expects_success
+    }
+
     /// Returns whether the current command must fail.
     pub fn expects_failure(&self) -> bool {
         self.reports.expected_failure.is_some()
@@ -184,12 +295,12 @@ impl Experiment {
 impl Experiment {
     /// Renders a message for people, in which nodes have their service names: `render(format_args!("{node} is down"))`.
     pub fn render(&self, message: impl fmt::Display) -> String {
-        self.settings.services.render(message)
+        self.system.settings().services.render(message)
     }
 
     /// Calls a function that builds messages or findings, in which nodes have their service names.
     pub fn describe<T>(&self, build: impl FnOnce() -> T) -> T {
-        self.settings.services.describe(build)
+        self.system.settings().services.describe(build)
     }
 
     /// Prints a line on standard output. Control characters are escaped: otherwise a value that a user's own program
@@ -231,7 +342,7 @@ impl Experiment {
                 if let CommandOutput::Printed(text) | CommandOutput::Snapshot { text, .. } = &output {
                     self.reports.add_to_response(text.trim_end_matches('\n'));
                 }
-                self.cluster.record(output.with_escaped_tabs().event())
+                self.system.cluster_mut().record(output.with_escaped_tabs().event())
             }
         }
     }
@@ -254,7 +365,7 @@ impl Experiment {
     /// [Refuses](Self::refuse) a command whose fault changes nothing, and suppresses the warning that the fault had no
     /// effect, which would say the same again.
     pub fn refuse_fault(&mut self, fault: FaultId, warning: &RunWarning) -> Result<(), RunError> {
-        self.cluster.note_fault_effect(fault);
+        self.system.cluster_mut().note_fault_effect(fault);
         self.refuse(warning)
     }
 
@@ -263,7 +374,9 @@ impl Experiment {
     pub fn report_failure(&mut self, failure: &CommandFailure) -> Result<(), RunError> {
         // If the host cannot run the supervisor, the environment has failed, and not the server.
         if let CommandFailure::WritesNotReported(server) = failure {
-            self.cluster.check_host_supervises(*server, &self.render(format_args!("simulate the disk of {server}")))?;
+            self.system
+                .cluster()
+                .check_host_supervises(*server, &self.render(format_args!("simulate the disk of {server}")))?;
         }
         let kind = match failure {
             CommandFailure::NotConverged(_, why, _) if why.has_different_states() => {
@@ -276,7 +389,7 @@ impl Experiment {
             return self.fail_as_expected(|| failure.finding());
         }
         if self.expects_failure() {
-            self.node_commands.certificate_error = None;
+            self.system.node_commands_mut().certificate_error = None;
             return self.fail_as_expected(|| failure.finding());
         }
         let finding = self.describe(|| failure.finding());
@@ -288,7 +401,7 @@ impl Experiment {
             CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
             _ => None,
         };
-        if let Some(details) = FailureDetails::of_program(failure, &self.settings.services) {
+        if let Some(details) = FailureDetails::of_program(failure, &self.system.settings().services) {
             self.reports.details = Some(details);
         }
         self.report_rendered(&self.current_name(), RenderedViolation { finding, kind, problems: Vec::new() }, program)
@@ -313,7 +426,7 @@ impl Experiment {
                 | CommandFailure::OutputsNotKnown(_)
                 | CommandFailure::FlipWithoutFile(_)
         );
-        self.cluster.has_crashed_early() && !is_never_excused
+        self.system.cluster().has_crashed_early() && !is_never_excused
     }
 
     /// [Reports](Self::report_failure) a response that does not fit its request.
@@ -337,14 +450,14 @@ impl Experiment {
         program: Option<ProgramFailure>,
     ) -> Result<(), RunError> {
         let RenderedViolation { finding, kind, mut problems } = violation;
-        let certificate_error = self.node_commands.certificate_error.take();
+        let certificate_error = self.system.node_commands_mut().certificate_error.take();
         if self.expects_failure() {
             return self.fail_as_expected(|| finding);
         }
-        let services = &self.settings.services;
-        let text = services.describe(|| self.cluster.explain_by_sanitizers(&finding.to_string()));
-        let (hints, cause) = services.describe(|| self.hints.for_finding(&self.cluster, certificate_error));
-        let losses = services.describe(|| self.hints.take_losses(&self.cluster));
+        let text = self.system.with_service_names(|cluster| cluster.explain_by_sanitizers(&finding.to_string()));
+        let services = &self.system.settings().services;
+        let (hints, cause) = services.describe(|| self.hints.for_finding(self.system.cluster(), certificate_error));
+        let losses = services.describe(|| self.hints.take_losses(self.system.cluster()));
         let lost: String = losses.iter().map(|line| format!("\n  {line}")).collect();
         let text = &(text + &lost + &hints);
         let line = self.current_line();
@@ -368,7 +481,8 @@ impl Experiment {
         let stacks = if is_printed { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
         details.hung = stacks.hung;
         details.losses = losses;
-        details.fired_calls = describe_fired_calls(&self.intercepts.fired, &self.cluster, |node| self.render(node));
+        details.fired_calls =
+            describe_fired_calls(&self.intercepts.fired, self.system.cluster(), |node| self.render(node));
         details.follows_failed_load = self.judge.has_excused_load() && program.is_none() && check != "must";
         let origin = self.origin_note();
         let failure = ScriptFailure {
@@ -385,7 +499,7 @@ impl Experiment {
         let explained: String = explanation.iter().map(|line| format!("\n  {line}")).collect();
         self.reports.fail_response(format_args!("failed: {failure}{explained}"));
         self.judge.add_failure(failure);
-        self.cluster.record(ScriptEvent::Finding {
+        self.system.cluster_mut().record(ScriptEvent::Finding {
             line,
             text,
             kind: &kind,
@@ -414,7 +528,7 @@ impl Experiment {
 
     /// Reports a failure if the blockchain of a server is broken. A user's blocks may have any proof of work.
     pub fn verify_chain(&mut self, server: NodeName, blocks: &[ShownBlock]) -> Result<(), RunError> {
-        let is_built_in = self.cluster.spec_of(server).is_none() && !self.settings.has_own_machine();
+        let is_built_in = self.system.cluster().spec_of(server).is_none() && !self.system.settings().has_own_machine();
         let records = ShownBlock::records(blocks);
         let result = if is_built_in { verify(&records) } else { verify_links(&records) };
         match result {

@@ -71,7 +71,7 @@ impl PolicyRestarts {
 impl Experiment {
     /// Returns whether a policy covers an exit.
     pub fn has_restart_policy(&self, node: NodeName, end: &ProgramEnd) -> bool {
-        let is_covered = match self.cluster.spec_of(node).map(|spec| spec.restart).unwrap_or_default() {
+        let is_covered = match self.system.cluster().spec_of(node).map(|spec| spec.restart).unwrap_or_default() {
             RestartPolicy::Never => false,
             RestartPolicy::OnFailure => end.code != Some(0),
             RestartPolicy::Always => true,
@@ -81,7 +81,7 @@ impl Experiment {
 
     /// Schedules the restart of a server that has exited, or reports its crash loop.
     pub fn schedule_restart(&mut self, server: NodeName, end: &ProgramEnd, is_faulty: bool) -> Result<(), RunError> {
-        let now = self.cluster.now();
+        let now = self.system.cluster().now();
         let command = self.current().cloned();
         let history = self.restarts.0.entry(server).or_default();
         if command.is_some() {
@@ -89,7 +89,7 @@ impl Experiment {
         }
         // A worker may exit on purpose after some jobs.
         let stable_time = if end.code == Some(0) { MIN_DELAY } else { STABLE_TIME };
-        let is_explained = is_faulty || self.last_fault.is_some_and(|fault| fault >= history.restarted_at);
+        let is_explained = is_faulty || self.faults.last_change.is_some_and(|fault| fault >= history.restarted_at);
         if is_explained || now >= history.restarted_at + stable_time {
             history.unexplained = 0;
         }
@@ -99,13 +99,14 @@ impl Experiment {
         history.excused = if is_faulty { history.excused + 1 } else { 0 };
         history.unexplained += u32::from(!is_explained);
         if history.unexplained >= CRASH_LOOP_EXITS {
-            let log = self.cluster.log_since_start(server);
+            let log = self.system.cluster_mut().log_since_start(server);
             let failure = CommandFailure::CrashLoop(server, CRASH_LOOP_EXITS, end.how.clone(), log);
             let command = history.command.clone();
             // A `!` before the current command is not meant for this.
             return self.on_behalf_of(command, |experiment| experiment.report_failure(&failure));
         }
-        history.pending = Some(PendingRestart { incarnation: self.cluster.incarnation(server), earliest, latest });
+        history.pending =
+            Some(PendingRestart { incarnation: self.system.cluster().incarnation(server), earliest, latest });
         if history.unexplained == 1 && end.code != Some(0) {
             let message = self
                 .render(format_args!("{server} failed without a fault, and is restarted: {}; see its log", end.how));
@@ -116,15 +117,15 @@ impl Experiment {
 
     /// Restarts the servers whose delay is over.
     pub fn restart_due_servers(&mut self, is_faulty: bool) -> Result<(), RunError> {
-        let now = self.cluster.now();
+        let now = self.system.cluster().now();
         let mut due = Vec::new();
         for (&server, history) in &mut self.restarts.0 {
             let Some(pending) = history.pending.take_if(|pending| pending.earliest <= now) else { continue };
             // The script has killed or restarted it meanwhile.
-            if self.cluster.incarnation(server) != pending.incarnation {
+            if self.system.cluster().incarnation(server) != pending.incarnation {
                 continue;
             }
-            if is_faulty && now < pending.latest || self.cluster.is_paused(server) {
+            if is_faulty && now < pending.latest || self.system.cluster().is_paused(server) {
                 history.pending = Some(PendingRestart { earliest: now + MIN_DELAY, ..pending });
             } else {
                 history.restarted_at = now;

@@ -22,16 +22,16 @@ impl Experiment {
     }
 
     pub(super) fn save_stacks(&self, text: &str, is_hang: bool, stop: Option<&RunError>) -> StackDigest {
-        self.cluster.save_stacks(&FailureMoment {
-            now: self.cluster.now(),
+        self.system.cluster().save_stacks(&FailureMoment {
+            now: self.system.cluster().now(),
             command: self.current().map_or("exit", |(_, command)| command),
-            awaited_commands: self.node_commands.awaited_by(self.current()),
-            services: &self.settings.services,
+            awaited_commands: self.system.node_commands().awaited_by(self.current()),
+            services: &self.system.settings().services,
             text,
             is_hang,
             stops_run: stop.is_some(),
-            time_of_run: &|node, reading| self.cluster.time_of_reading(node, reading),
-            last_fault: self.last_fault,
+            time_of_run: &|node, reading| self.system.cluster().time_of_reading(node, reading),
+            last_fault: self.faults.last_change,
         })
     }
 

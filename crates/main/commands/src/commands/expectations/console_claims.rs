@@ -5,10 +5,10 @@ use splitbrain_core::finding::{Code, Finding, GapKind};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_script::{ClaimSense, TextCondition};
+use splitbrain_system::quoted;
 
 use crate::claims::{CheckResult, describe_death};
 use crate::execution::{advance_or_idle, settle};
-use crate::inspection::quoted;
 use crate::state::Experiment;
 use splitbrain_orchestrator::{ConsoleOutput, OutputView, RunError, SimulatedCluster};
 
@@ -37,7 +37,7 @@ pub(super) fn check_output(
     if let Some((node, _)) = undecided
         && !searches.iter().any(|search| search.has_failed(sense))
     {
-        return Ok(experiment.settings.services.describe(|| too_much_output(*node)));
+        return Ok(experiment.settings().services.describe(|| too_much_output(*node)));
     }
     let Some(FailingNode { node, holds }) = failure else {
         if let Some((node, _)) = nodes.iter().zip(&searches).find(|(_, search)| search.lacks_number) {
@@ -46,14 +46,15 @@ pub(super) fn check_output(
         }
         return Ok(passed(nodes, sense));
     };
-    if let Some(output) = experiment.cluster.console_output(node)?
+    if let Some(output) = experiment.cluster_mut().console_output(node)?
         && let TextCondition::Ambiguous { word, literal, .. } = wanted
         && !has_match(view(output), 0, literal)
     {
         return Ok(CheckResult::depending_on_quotes(word));
     }
-    let output = experiment.cluster.console_output(node)?;
-    Ok(experiment.settings.services.describe(|| match output {
+    let services = experiment.settings().services.clone();
+    let output = experiment.cluster_mut().console_output(node)?;
+    Ok(services.describe(|| match output {
         Some(output) if holds == Some(true) => CheckResult { holds, ..describe_match(node, view(output), wanted) },
         Some(output) => {
             let mut result = CheckResult { holds, ..describe_output(node, view(output)) };
@@ -72,8 +73,8 @@ pub(super) fn check_output(
 fn note_checked_outputs(experiment: &mut Experiment, nodes: &[NodeName], sense: ClaimSense) -> Result<(), RunError> {
     for node in nodes {
         // On a terminal, programs flush each line, so silence is evidence.
-        let may_buffer = !experiment.cluster.has_terminal(*node);
-        let Some(output) = experiment.cluster.console_output(*node)? else { continue };
+        let may_buffer = !experiment.cluster().has_terminal(*node);
+        let Some(output) = experiment.cluster_mut().console_output(*node)? else { continue };
         output.note_check();
         if sense == ClaimSense::HoldsNot && may_buffer && output.all().end == 0 && !output.has_had_input() {
             let node = experiment.render(node);
@@ -163,12 +164,12 @@ pub(super) fn check_equal_outputs(
         })?;
     }
     for server in servers {
-        if let Some(output) = experiment.cluster.console_output(*server)? {
+        if let Some(output) = experiment.cluster_mut().console_output(*server)? {
             output.note_check();
         }
     }
     if result.holds == wanted && sense == ClaimSense::Holds {
-        match experiment.differing_exec {
+        match experiment.consoles().differing_exec() {
             Some(line) => warn_of_differing_exec(experiment, line)?,
             None => warn_of_startup_output(experiment, servers)?,
         }
@@ -190,7 +191,7 @@ fn warn_of_differing_exec(experiment: &mut Experiment, line: usize) -> Result<()
 fn warn_of_startup_output(experiment: &mut Experiment, servers: &[NodeName]) -> Result<(), RunError> {
     let mut have_all_printed_during_commands = true;
     for server in servers {
-        let Some(output) = experiment.cluster.console_output(*server)? else { continue };
+        let Some(output) = experiment.cluster_mut().console_output(*server)? else { continue };
         if output.has_responded() {
             return Ok(());
         }
@@ -293,16 +294,16 @@ pub(super) fn check_exit(
     deadline: Option<Time>,
 ) -> Result<CheckResult, RunError> {
     // This check reports the exits, in either sense.
-    experiment.held_exits.retain(|held| !nodes.contains(&held.node));
-    let before: Vec<_> = nodes.iter().map(|node| experiment.cluster.expect_program_end(*node, true)).collect();
+    experiment.consoles_mut().claim_exits(nodes);
+    let before: Vec<_> = nodes.iter().map(|node| experiment.cluster_mut().expect_program_end(*node, true)).collect();
     let result = await_each(experiment, nodes, sense, deadline, |cluster, index| Ok(has_exited(cluster, nodes[index])));
     // This comes before an error is returned, because the prompt continues after a cancelled command.
     for (node, was_expected) in nodes.iter().zip(before) {
-        experiment.cluster.expect_program_end(*node, was_expected);
+        experiment.cluster_mut().expect_program_end(*node, was_expected);
     }
     let Some(FailingNode { node, holds }) = result? else { return Ok(passed(nodes, sense)) };
     let state = if holds == Some(false) { "still running".to_owned() } else { describe_death(experiment, node) };
-    let lines = experiment.cluster.console_output(node)?.map(|output| last_lines(output.all().text));
+    let lines = experiment.cluster_mut().console_output(node)?.map(|output| last_lines(output.all().text));
     let found = experiment.render(format_args!("that {node} is {state}"));
     Ok(CheckResult { holds, found, state: lines.unwrap_or_default(), gap: None, subject: None })
 }
@@ -349,7 +350,7 @@ fn await_each(
     loop {
         let mut failure = None;
         for (index, node) in nodes.iter().enumerate() {
-            let value = holds(&mut experiment.cluster, index)?;
+            let value = holds(experiment.cluster_mut(), index)?;
             if failure.is_none() && value != wanted {
                 failure = Some(FailingNode { node: *node, holds: value });
             }
@@ -358,12 +359,12 @@ fn await_each(
             ClaimSense::Holds => failure.is_none(),
             ClaimSense::HoldsNot => failure.is_some(),
         };
-        let now = experiment.cluster.present();
+        let now = experiment.cluster().present();
         let Some(deadline) = deadline else { return Ok(failure) };
         if is_decided || now >= deadline {
             return Ok(failure);
         }
-        let until = if experiment.cluster.goes_by_wall_clock() { deadline.min(now + POLL) } else { deadline };
+        let until = if experiment.cluster().goes_by_wall_clock() { deadline.min(now + POLL) } else { deadline };
         advance_or_idle(experiment, until)?;
         settle(experiment)?;
     }

@@ -6,6 +6,7 @@ use splitbrain_core::trace::{Exhibit, FailureKind, Problem};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Claim, ClaimSense, Expectation, MessageCountClaim, Target, TextCondition};
+use splitbrain_system::quoted;
 
 use crate::claims::CheckResult;
 use crate::command::Statement;
@@ -16,7 +17,6 @@ use crate::commands::expectations::state_claims::{check_state, describe_held_cla
 use crate::commands::expectations::{Expect, lasting, message_counts};
 use crate::execution::report_held_exits;
 use crate::explanation::FailureSubject;
-use crate::inspection::quoted;
 use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation, UndecidedCause};
 use crate::leaderless::note_missing_roles;
 use crate::roles::{Eligible, resolve_targets};
@@ -40,7 +40,7 @@ pub(super) fn evaluate(
         experiment.report(Finding::new(Code::InstantNotAnswered, text))?;
     }
     // A wait for the first election counts toward `within`.
-    let began = experiment.election_wait.began.unwrap_or(experiment.cluster.now());
+    let began = experiment.roles().election_wait.began.unwrap_or(experiment.cluster().now());
     let evaluation = Evaluation {
         statement,
         command,
@@ -106,12 +106,12 @@ impl Evaluation<'_> {
         let is_eligible: Eligible = if self.wanted { SimulatedCluster::runs_program } else { |_, _| true };
         let nodes = resolve_targets(experiment, self.statement, targets, is_eligible)?;
         let paused = first_paused(experiment, &nodes);
-        let begin = experiment.cluster.now();
+        let begin = experiment.cluster().now();
         // A forbidden output is watched until the deadline in any case.
         let end = self.command.duration.map(|duration| begin + duration).or(self.deadline);
         let mut result = check_output(experiment, &nodes, output, self.command.that.sense, end)?;
         if self.command.duration.is_some() {
-            result = lasting::with_time(result, begin, experiment.cluster.now());
+            result = lasting::with_time(result, begin, experiment.cluster().now());
         }
         self.outcome(experiment, result, nodes.len(), paused)
     }
@@ -119,8 +119,8 @@ impl Evaluation<'_> {
     fn equal_outputs(&self, experiment: &mut Experiment, targets: &[Target]) -> Result<CheckOutcome, RunError> {
         let mut servers = resolve_targets(experiment, self.statement, targets, SimulatedCluster::runs_program)?;
         if targets.is_empty() {
-            servers = experiment.servers();
-            servers.retain(|server| experiment.cluster.runs_program(*server));
+            servers = experiment.system().servers();
+            servers.retain(|server| experiment.cluster().runs_program(*server));
         }
         let result = check_equal_outputs(experiment, &servers, self.command.that.sense, self.deadline)?;
         self.outcome(experiment, result, servers.len(), None)
@@ -136,7 +136,7 @@ impl Evaluation<'_> {
     }
 
     fn messages(&self, experiment: &mut Experiment, claim: &MessageCountClaim) -> Result<CheckOutcome, RunError> {
-        let examined_nodes = experiment.servers.len();
+        let examined_nodes = experiment.system().joined_servers().len();
         let duration = self.command.duration;
         let result =
             message_counts::check_messages(experiment, self.statement, claim, self.wanted, self.deadline, duration)?;
@@ -152,16 +152,16 @@ impl Evaluation<'_> {
             if !self.wanted
                 && let Claim::Answered(name) = claim
             {
-                experiment.operations.expect_timeout(name);
+                experiment.operations_mut().expect_timeout(name);
             }
             return describe_held_claim(experiment, claim, named);
         };
         if let Claim::Answered(name) = claim
-            && let Some(NamedOperation::Pending(ticket, _)) = experiment.operations.named.get(name)
+            && let Some(NamedOperation::Pending(ticket, _)) = experiment.operations().named.get(name)
         {
             result.subject = Some(FailureSubject::Operation(ticket.index()));
         }
-        let examined_nodes = named.map_or(experiment.servers.len(), <[_]>::len);
+        let examined_nodes = named.map_or(experiment.system().joined_servers().len(), <[_]>::len);
         let paused = match claim {
             // A paused server is alive, so its pause does not explain this failure.
             Claim::Alive(_) => None,
@@ -195,12 +195,12 @@ fn describe_failure(
     // An exit is the more likely cause, so it comes first.
     report_held_exits(experiment)?;
     if let Some(kind) = result.gap
-        && !experiment.cluster.has_crashed_early()
+        && !experiment.cluster().has_crashed_early()
     {
         let message = format!("`expect {}` found {}", quoted(&expectation.to_string()), result.found);
         return Ok(CheckOutcome::Undecided(UndecidedCause::new(kind, message)));
     }
-    experiment.explanations.subject = result.subject;
+    experiment.explanations_mut().subject = result.subject;
     if expectation.claim.is_about_leaders() {
         note_missing_roles(experiment);
     }
@@ -209,16 +209,16 @@ fn describe_failure(
     let state: String = result.state.iter().map(|line| format!("\n  {line}")).collect();
     let found = result.found;
     // Only a plain command failure can be excused by a crash at a disk call.
-    if experiment.cluster.has_crashed_early() {
+    if experiment.cluster().has_crashed_early() {
         let expected = experiment.render(format_args!("{expectation}{within}{duration}"));
         return Ok(CommandFailure::Unexpected(message.clone(), expected, found).into());
     }
     let expected = format!("{expectation}{within}{duration}");
     let failure = CommandFailure::Unexpected(message.clone(), expected.clone(), found.clone());
     let exhibit = Some(Exhibit::Expectation { expected, found, message: message.clone() });
-    let has_elections = expectation.claim.is_about_leaders() && !experiment.settings.polls_leader();
+    let has_elections = expectation.claim.is_about_leaders() && !experiment.settings().polls_leader();
     let hint = if has_elections {
-        experiment.settings.timeout_hint().unwrap_or_default()
+        experiment.settings().timeout_hint().unwrap_or_default()
     } else if let Some(node) = paused {
         experiment
             .render(format_args!("\n  a paused node cannot respond; `resume {node}` first, or check only the others"))
@@ -240,9 +240,9 @@ fn describe_failure(
 
 /// Returns whether the built-in gossip servers run, and no link has a fault or a message.
 fn is_undisturbed_gossip(experiment: &Experiment) -> bool {
-    let settings = &experiment.settings;
+    let settings = experiment.settings();
     let is_built_in = settings.server_program.spec().is_none() && !settings.has_own_machine();
-    is_built_in && experiment.consistency() == Consistency::Eventual && experiment.cluster.link_states().is_empty()
+    is_built_in && experiment.consistency() == Consistency::Eventual && experiment.cluster().link_states().is_empty()
 }
 
 /// Returns whether an expectation requires that servers have the same data.
@@ -251,7 +251,7 @@ fn compares_data(expectation: &Expectation) -> bool {
 }
 
 fn first_paused(experiment: &Experiment, nodes: &[NodeName]) -> Option<NodeName> {
-    nodes.iter().copied().find(|node| experiment.cluster.is_paused(*node))
+    nodes.iter().copied().find(|node| experiment.cluster().is_paused(*node))
 }
 
 /// Returns a name in the claim for which `let` has found no server. The servers are not to blame for that.
@@ -261,7 +261,7 @@ fn empty_name<'c>(experiment: &Experiment, claim: &'c Claim) -> Option<&'c str> 
         _ => claim.targets(),
     };
     targets.iter().find_map(|target| match target {
-        Target::Named(named) if experiment.server_names.get(&named.name).is_none_or(Vec::is_empty) => {
+        Target::Named(named) if experiment.roles().names.get(&named.name).is_none_or(Vec::is_empty) => {
             Some(&*named.name)
         }
         _ => None,

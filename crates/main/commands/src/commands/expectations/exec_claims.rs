@@ -4,13 +4,13 @@ use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::finding::GapKind;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_script::TextCondition;
+use splitbrain_system::{CommandEnd, CommandSpec, EndedCommand, quoted};
 
 use crate::claims::CheckResult;
 use crate::commands::programs::{SHORTEN_OUTPUT, run_at};
 use crate::execution::{settle, wait};
-use crate::inspection::quoted;
 use crate::judge::FailureDetails;
-use crate::state::{CommandEnd, CommandSpec, EndedCommand, Experiment};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{CommandKind, RunError};
 
 /// Runs a command at one node after the other, until it has the wanted output at each of them, at most until `deadline`.
@@ -52,10 +52,11 @@ fn await_output(
     interval: Span,
 ) -> Result<CheckResult, RunError> {
     let mut wrong = None;
-    let begin = experiment.cluster.now();
-    let postponed = |experiment: &Experiment| deadline.map(|deadline| experiment.intercepts.postponed(begin, deadline));
+    let begin = experiment.cluster().now();
+    let postponed =
+        |experiment: &Experiment| deadline.map(|deadline| experiment.intercepts().postponed(begin, deadline));
     loop {
-        let start = experiment.cluster.now();
+        let start = experiment.cluster().now();
         let limit = match postponed(experiment) {
             Some(deadline) => deadline.max(start) - start,
             None => limits::COMMAND,
@@ -78,13 +79,13 @@ fn await_output(
         };
         if result.holds != Some(wanted) {
             let line = experiment.current().map_or("", |(_, line)| line);
-            experiment.reports.details =
-                Some(FailureDetails::of_command(line, node, &command, &experiment.settings.services));
+            let details = FailureDetails::of_command(line, node, &command, &experiment.settings().services);
+            experiment.set_failure_details(details);
         }
-        let interval = pause_before_retry(interval, limit, experiment.cluster.now() - start);
+        let interval = pause_before_retry(interval, limit, experiment.cluster().now() - start);
         // Attempts during an outage of an hour would only cost time.
-        let interval = interval.max(experiment.intercepts.recovered_at - experiment.cluster.now());
-        let again = experiment.cluster.now() + interval;
+        let interval = interval.max(experiment.intercepts().recovered_at - experiment.cluster().now());
+        let again = experiment.cluster().now() + interval;
         if result.holds == Some(wanted) || postponed(experiment).is_none_or(|deadline| again >= deadline) {
             return Ok(result);
         }

@@ -4,12 +4,12 @@ use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_script::{TextCondition, without_punctuation};
+use splitbrain_system::quoted;
 
 use crate::claims::CheckResult;
-use crate::commands::operations::{await_answer, await_answer_until, misquoted_word, printed_value, submit};
+use crate::commands::operations::{misquoted_word, printed_value, submit};
 use crate::execution::{settle, wait};
 use crate::explanation::FailureSubject;
-use crate::inspection::quoted;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
@@ -26,11 +26,11 @@ pub(super) fn await_value(
 ) -> Result<CheckResult, RunError> {
     let mut wrong = None;
     loop {
-        let asked = experiment.cluster.now();
+        let asked = experiment.cluster().now();
         let ticket = submit(experiment, client, Operation::Get { key: Value::text(key) })?;
         let completion = match deadline {
-            None => Some(await_answer(experiment, ticket)?),
-            Some(deadline) => await_answer_until(experiment, ticket, deadline)?,
+            None => Some(experiment.client().await_answer(ticket)?),
+            Some(deadline) => experiment.client().await_answer_until(ticket, deadline)?,
         };
         let subject = Some(FailureSubject::Operation(ticket.index()));
         let Some(completion) = completion else {
@@ -42,7 +42,7 @@ pub(super) fn await_value(
             return Ok(result);
         }
         let Some(deadline) = deadline else { return Ok(result) };
-        let now = experiment.cluster.now();
+        let now = experiment.cluster().now();
         // The next attempt may take as long as this one, so it must begin that much before `deadline`.
         let latest = asked + (deadline - now);
         let again = latest.min(now + interval);

@@ -71,11 +71,11 @@ pub(super) fn watch_claim(
     duration: Span,
 ) -> Result<Option<CheckResult>, RunError> {
     // A script is refused earlier, but a line at the prompt is not.
-    if claim.is_about_leaders() && experiment.settings.polls_leader() {
+    if claim.is_about_leaders() && experiment.settings().polls_leader() {
         let found = "servers that do not report their role, so `for` cannot watch their leader";
         return Ok(Some(CheckResult::undecided(GapKind::NoEvidence, found)));
     }
-    let begin = experiment.cluster.now();
+    let begin = experiment.cluster().now();
     let was_frozen = is_frozen(experiment, claim, servers, wanted);
     let watched = claim.clone();
     let named = servers.map(<[_]>::to_vec);
@@ -99,17 +99,17 @@ pub(super) fn watch_claim(
     }
     // A server may report a wrong digest.
     let last = find_violation(experiment, claim, servers, wanted)?;
-    Ok(last.map(|result| with_time(result, begin, experiment.cluster.now())))
+    Ok(last.map(|result| with_time(result, begin, experiment.cluster().now())))
 }
 
 /// Returns whether every server that could refute a claim is dead or paused.
 fn is_frozen(experiment: &Experiment, claim: &Claim, named: Option<&[NodeName]>, wanted: bool) -> bool {
-    let is_running = |server: &NodeName| experiment.cluster.is_running(*server);
+    let is_running = |server: &NodeName| experiment.cluster().is_running(*server);
     match claim {
         Claim::Alive(_) => wanted && !named.unwrap_or_default().iter().any(is_running),
         // A client can end an operation without a server.
         Claim::Answered(_) => false,
-        _ => !experiment.servers.iter().any(is_running),
+        _ => !experiment.system().joined_servers().iter().any(is_running),
     }
 }
 
@@ -139,7 +139,7 @@ pub(super) fn watch_programs(
     nodes: &[NodeName],
     duration: Span,
 ) -> Result<CheckResult, RunError> {
-    let begin = experiment.cluster.now();
+    let begin = experiment.cluster().now();
     let watched = nodes.to_vec();
     let find_dead = move |experiment: &mut Experiment| {
         let dead = find_violation(experiment, &Claim::Alive(Vec::new()), Some(&watched), true)?;
@@ -148,7 +148,7 @@ pub(super) fn watch_programs(
     let wait = |experiment: &mut Experiment, first: &FirstViolation| {
         let result = check_exit(experiment, nodes, ClaimSense::HoldsNot, Some(begin + duration))?;
         if result.holds != Some(false) {
-            return Ok(with_time(result, begin, experiment.cluster.now()));
+            return Ok(with_time(result, begin, experiment.cluster().now()));
         }
         Ok(first.get().cloned().unwrap_or(result))
     };
@@ -161,9 +161,9 @@ pub(super) fn watch(
     duration: Span,
     find: impl FnMut(&mut Experiment) -> Result<Option<CheckResult>, RunError> + 'static,
 ) -> Result<Option<CheckResult>, RunError> {
-    let end = experiment.cluster.now() + duration;
+    let end = experiment.cluster().now() + duration;
     monitor(experiment, find, |experiment, first| {
-        while first.get().is_none() && experiment.cluster.now() < end {
+        while first.get().is_none() && experiment.cluster().now() < end {
             advance_or_idle(experiment, end)?;
             settle(experiment)?;
         }
@@ -177,14 +177,14 @@ fn monitor<T>(
     mut find: impl FnMut(&mut Experiment) -> Result<Option<CheckResult>, RunError> + 'static,
     wait: impl FnOnce(&mut Experiment, &FirstViolation) -> Result<T, RunError>,
 ) -> Result<T, RunError> {
-    let begin = experiment.cluster.now();
+    let begin = experiment.cluster().now();
     let first = FirstViolation::default();
     let shared = Rc::clone(&first);
     let check = move |experiment: &mut Experiment| {
         if shared.get().is_none()
             && let Some(result) = find(experiment)?
         {
-            shared.get_or_init(|| with_time(result, begin, experiment.cluster.now()));
+            shared.get_or_init(|| with_time(result, begin, experiment.cluster().now()));
         }
         Ok(())
     };

@@ -13,12 +13,12 @@ use splitbrain_core::finding::GapKind;
 use splitbrain_script::{
     ClaimSense, Diagnostic, LinkEnd, LinkWays, MessageCountClaim, NumberCondition, SourceSpan, Target, nearest_choice,
 };
+use splitbrain_system::quoted;
 
 use crate::claims::CheckResult;
 use crate::command::Statement;
 use crate::commands::expectations::lasting::{watch, without_running_server};
 use crate::execution::{advance_or_idle, settle};
-use crate::inspection::quoted;
 use crate::roles::resolve_roles;
 use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, SentMessages, ServerProgram};
@@ -73,18 +73,18 @@ pub(super) fn check_messages(
         Err(reason) => return Ok(CheckResult::undecided(GapKind::NoEvidence, reason)),
     };
     if let Some(name) = &claim.since {
-        let Some(earlier) = experiment.operations.earlier_messages.get(name) else {
+        let Some(earlier) = experiment.operations().earlier_messages.get(name) else {
             return Ok(CheckResult::unknown(format!("that the operation `{name}` has not started")));
         };
         counter.begin_after(earlier, format!(" since `{name}` began"));
     } else if deadline.is_some() || duration.is_some() {
-        let earlier = experiment.election_wait.earlier_messages.as_ref().unwrap_or(sent_messages(experiment));
+        let earlier = experiment.roles().election_wait.earlier_messages.as_ref().unwrap_or(sent_messages(experiment));
         counter.begin_after(earlier, " since this check began".to_owned());
     }
     let had_evidence = counter.has_evidence(experiment);
     while let Some(deadline) = deadline
         && counter.check(experiment).holds != Some(wanted)
-        && experiment.cluster.now() < deadline
+        && experiment.cluster().now() < deadline
     {
         advance_or_idle(experiment, deadline)?;
         settle(experiment)?;
@@ -134,10 +134,10 @@ impl MessageCounter {
         statement: &Statement,
         claim: &MessageCountClaim,
     ) -> Result<Result<Self, String>, RunError> {
-        if experiment.cluster.sent_messages().is_none() {
+        if experiment.cluster().sent_messages().is_none() {
             return Ok(Err("no counts, because the script did not contain this check when the run started".to_owned()));
         }
-        if experiment.servers.is_empty() {
+        if experiment.system().joined_servers().is_empty() {
             return Ok(Err("no server that could send or receive a message".to_owned()));
         }
         let mut counter = Self {
@@ -148,7 +148,7 @@ impl MessageCounter {
             wanted: claim.wanted,
             earlier: 0,
             beginning: String::new(),
-            senders: experiment.servers.clone(),
+            senders: experiment.system().joined_servers().clone(),
             earlier_activity: 0,
         };
         let Some(links) = &claim.links else { return Ok(Ok(counter)) };
@@ -157,7 +157,7 @@ impl MessageCounter {
         if let Some(empty) = claim.ends().find(|target| nodes_of(target).is_empty()) {
             return Ok(Err(format!("that `{empty}` stands for no server")));
         }
-        let cluster = &experiment.cluster;
+        let cluster = experiment.cluster();
         let directed = links.directed(&cluster.linked_names(), nodes_of);
         if !directed.iter().any(|(from, to)| cluster.have_link(*from, *to)) {
             return Ok(Err("no link between these nodes".to_owned()));
@@ -165,8 +165,8 @@ impl MessageCounter {
         // An idle client that only `*` includes says nothing about the servers.
         let named: BTreeSet<_> = claim.ends().flat_map(nodes_of).collect();
         let mut senders: BTreeSet<_> = directed.iter().map(|(from, _)| *from).collect();
-        if !senders.is_disjoint(&experiment.servers) {
-            senders.retain(|node| experiment.servers.contains(node) || named.contains(node));
+        if !senders.is_disjoint(experiment.system().joined_servers()) {
+            senders.retain(|node| experiment.system().joined_servers().contains(node) || named.contains(node));
         }
         counter.senders = senders;
         counter.ways = links.ways;
@@ -189,7 +189,7 @@ impl MessageCounter {
     /// Returns whether a sender is running, or is known to have run since the count began.
     fn has_evidence(&self, experiment: &Experiment) -> bool {
         let sent = sent_messages(experiment);
-        self.senders.iter().any(|node| experiment.cluster.is_running(*node))
+        self.senders.iter().any(|node| experiment.cluster().is_running(*node))
             || self.activity(sent) > self.earlier_activity
             || self.count(sent) > self.earlier
     }
@@ -218,13 +218,13 @@ impl MessageCounter {
 }
 
 fn sent_messages(experiment: &Experiment) -> &SentMessages {
-    experiment.cluster.sent_messages().expect("a counter exists only if messages are counted")
+    experiment.cluster().sent_messages().expect("a counter exists only if messages are counted")
 }
 
 /// Returns a description of the claim's type, if no node has sent it and the servers do not declare it.
 fn doubt_about_type(experiment: &Experiment, claim: &MessageCountClaim) -> Option<String> {
     let kind = claim.kind.as_deref()?;
-    if let ServerProgram::Protocol(protocol) = &experiment.settings.server_program
+    if let ServerProgram::Protocol(protocol) = &experiment.settings().server_program
         && protocol.all_message_types().any(|declared| declared == kind)
     {
         return None;

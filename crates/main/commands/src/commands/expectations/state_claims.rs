@@ -3,6 +3,7 @@
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_script::{Claim, PrintedPart};
+use splitbrain_system::{DumpKind, PollPauses};
 
 use crate::claims::{CheckResult, check_claim, claim_holds, servers_of, visible_state};
 use crate::command::Statement;
@@ -13,7 +14,6 @@ use crate::execution::{advance_or_idle, settle, wait};
 use crate::judge::CheckOutcome;
 use crate::roles::{Eligible, resolve_roles};
 use crate::state::Experiment;
-use crate::system::{PollPauses, StateView};
 use splitbrain_orchestrator::{RunError, SimulatedCluster, SystemPart};
 
 /// Checks a claim about state, which must have the wanted value by `deadline`, and then for `duration`. Returns the
@@ -26,7 +26,7 @@ pub(super) fn check_state(
     deadline: Option<Time>,
     duration: Option<Span>,
 ) -> Result<Option<CheckResult>, RunError> {
-    if experiment.settings.is_sampled() && part_of(claim).is_some() {
+    if experiment.settings().is_sampled() && part_of(claim).is_some() {
         return sample_until(experiment, claim, servers, wanted, deadline);
     }
     if await_claim(experiment, claim, servers, wanted, deadline)? {
@@ -62,13 +62,13 @@ fn sample_until(
     wanted: bool,
     deadline: Option<Time>,
 ) -> Result<Option<CheckResult>, RunError> {
-    let mut pauses = PollPauses::new();
+    let mut pauses = PollPauses::default();
     loop {
         let result = check_claim(experiment, claim, servers)?;
         if result.holds == Some(wanted) {
             return Ok(None);
         }
-        let now = experiment.cluster.now();
+        let now = experiment.cluster().now();
         let Some(deadline) = deadline.filter(|deadline| now < *deadline) else { return Ok(Some(result)) };
         wait(experiment, pauses.next(now, deadline))?;
     }
@@ -85,18 +85,18 @@ fn await_claim(
 ) -> Result<bool, RunError> {
     let mut before = visible_state(experiment);
     let mut holds = claim_holds(experiment, claim, servers)?;
-    let deadline = deadline.unwrap_or(experiment.cluster.now());
+    let deadline = deadline.unwrap_or(experiment.cluster().now());
     // Servers that use TCP or UDP do not report who leads. The master must run the command of `role` again and again.
     while claim.is_about_leaders()
-        && experiment.settings.polls_leader()
+        && experiment.settings().polls_leader()
         && holds != Some(wanted)
-        && experiment.cluster.now() < deadline
+        && experiment.cluster().now() < deadline
     {
         wait(experiment, limits::EXPECTED_GET_AGAIN)?;
         detect_leader(experiment)?;
         holds = claim_holds(experiment, claim, servers)?;
     }
-    while holds != Some(wanted) && experiment.cluster.now() < deadline {
+    while holds != Some(wanted) && experiment.cluster().now() < deadline {
         advance_or_idle(experiment, deadline)?;
         settle(experiment)?;
         let now = visible_state(experiment);
@@ -123,7 +123,7 @@ pub(super) fn describe_held_claim(
         return Ok(CheckOutcome::held_for(1, "operation"));
     }
     if claim.is_about_leaders() {
-        return Ok(CheckOutcome::held_for(experiment.servers.len(), "server"));
+        return Ok(CheckOutcome::held_for(experiment.system().joined_servers().len(), "server"));
     }
     let servers = servers_of(experiment, named);
     if let [only] = servers[..]
@@ -131,14 +131,14 @@ pub(super) fn describe_held_claim(
     {
         let reason = format!("`expect` compared {only} with no other server");
         // A script may be meant for clusters of any size.
-        if experiment.servers.len() > 1 {
+        if experiment.system().joined_servers().len() > 1 {
             experiment
                 .report(Finding::new(Code::ComparedOneServer, format!("{reason}; it needs two running servers")))?;
         }
         return Ok(CheckOutcome::NotApplicable(reason));
     }
     if let Some(part) = part_of(claim) {
-        rely_on_dumps(experiment, &[if part == SystemPart::Store { StateView::Store } else { StateView::Chain }])?;
+        rely_on_dumps(experiment, &[if part == SystemPart::Store { DumpKind::Store } else { DumpKind::Chain }])?;
     }
     Ok(CheckOutcome::held_for(servers.len(), "server"))
 }

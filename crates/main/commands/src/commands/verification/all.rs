@@ -15,6 +15,7 @@ use splitbrain_core::base::{Verdict, counted};
 use splitbrain_core::finding::{Code, Finding, GapKind};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
+use splitbrain_system::{DumpKind, Evidence};
 
 use crate::commands::verification::answers::{judge_later_responses, warn_of_failed_reads};
 use crate::commands::verification::chains::find_late_fork;
@@ -26,8 +27,7 @@ use crate::commands::verification::{
     promised_checks, verdict_line,
 };
 use crate::judge::{CheckOutcome, Examined, UndecidedCause};
-use crate::state::{Evidence, Experiment};
-use crate::system::StateView;
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram};
 
 /// Takes the result of a check. It gets those that have held last.
@@ -66,13 +66,13 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     let script = ScriptOperations::of(evidence);
     let summary = check_everything(experiment, evidence, &mut conclude)?;
     note_what_servers_hide(experiment);
-    if experiment.settings.server_program.has_unknown_agreement() {
+    if experiment.settings().server_program.has_unknown_agreement() {
         return experiment.warn(&RunWarning::AgreementUnknown);
     }
     if summary.has_problem {
         return Ok(());
     }
-    if summary.held.is_empty() && !(summary.is_read_back && experiment.settings.is_sampled()) {
+    if summary.held.is_empty() && !(summary.is_read_back && experiment.settings().is_sampled()) {
         return conclude(experiment, ALL, PropertyOutcome::no_evidence("nothing happened that could be checked"));
     }
     if let Some(reason) = find_lack_of_evidence(experiment, &summary, script) {
@@ -91,7 +91,7 @@ pub(super) fn check_everything<'p>(
     evidence: &'p Evidence,
     handler: &'p mut ResultHandler<'p>,
 ) -> Result<Summary, RunError> {
-    let earlier_failures = experiment.judge.failures().len();
+    let earlier_failures = experiment.judge().failures().len();
     let position = evidence.position();
     let mut procedure = Procedure {
         evidence,
@@ -110,7 +110,7 @@ pub(super) fn check_everything<'p>(
     }
     procedure.judge_again(experiment, position)?;
     // A server may have exited meanwhile, or a dump may have failed.
-    procedure.summary.has_problem |= experiment.judge.failures().len() > earlier_failures;
+    procedure.summary.has_problem |= experiment.judge().failures().len() > earlier_failures;
     procedure.finish(experiment)
 }
 
@@ -147,7 +147,7 @@ impl Procedure<'_> {
     fn examine_final_state(&mut self, experiment: &mut Experiment) -> Result<(), RunError> {
         let mut search = WriteSearch::plan(experiment, self.evidence, self.promises_final_values(experiment));
         let is_confirmed = search.is_confirmed_by_stores(experiment, self.evidence, self.occasion)?;
-        let is_built_in = matches!(experiment.settings.server_program, ServerProgram::Protocol(_));
+        let is_built_in = matches!(experiment.settings().server_program, ServerProgram::Protocol(_));
         // This keeps the schedules of a search short, and later lines from noticing the check.
         let is_done = is_confirmed && self.excused_divergence.is_none() && (is_built_in || !self.occasion.is_last);
         if !is_done && may_expect_recovery(experiment) {
@@ -264,7 +264,7 @@ impl Procedure<'_> {
             CheckOutcome::Undecided(_) => self.summary.has_problem = true,
             CheckOutcome::NotApplicable(ref reason) => {
                 self.summary.skipped.push(name);
-                experiment.judge.note_omission(name, reason);
+                experiment.judge_mut().note_omission(name, reason);
             }
         }
         (self.handler)(experiment, name, outcome)
@@ -295,21 +295,21 @@ impl Procedure<'_> {
             Consistency::Consensus => self.promises(LINEARIZABLE) && self.promises(PROGRESS),
             Consistency::Eventual => self.promises(CONVERGED),
         };
-        is_implied && experiment.settings.promises.get(DURABLE) != Some(&false)
+        is_implied && experiment.settings().promises.get(DURABLE) != Some(&false)
     }
 }
 
 /// Returns whether the servers must come to a correct state once the faults have ended.
 fn may_expect_recovery(experiment: &Experiment) -> bool {
-    !experiment.judge.expects_wrong_data()
+    !experiment.judge().expects_wrong_data()
         && !experiment.has_lost_disks()
-        && !experiment.settings.server_program.has_unknown_agreement()
+        && !experiment.settings().server_program.has_unknown_agreement()
 }
 
 /// Returns whether the check `name` is void if these views cannot show writes.
-fn relies_on(name: &str, views: &[StateView]) -> bool {
+fn relies_on(name: &str, views: &[DumpKind]) -> bool {
     match name {
-        CHAINS => views.contains(&StateView::Chain),
+        CHAINS => views.contains(&DumpKind::Chain),
         CONVERGED => true,
         _ => false,
     }
@@ -318,12 +318,12 @@ fn relies_on(name: &str, views: &[StateView]) -> bool {
 /// Notes the checks that a user's servers do not allow.
 fn note_what_servers_hide(experiment: &mut Experiment) {
     match experiment.consistency() {
-        Consistency::Eventual if experiment.settings.is_sampled() => {
-            experiment.judge.skip(SESSIONS, "servers with sockets do not stamp their writes");
+        Consistency::Eventual if experiment.settings().is_sampled() => {
+            experiment.judge_mut().skip(SESSIONS, "servers with sockets do not stamp their writes");
         }
-        Consistency::Consensus if matches!(experiment.settings.server_program, ServerProgram::User(_)) => {
+        Consistency::Consensus if matches!(experiment.settings().server_program, ServerProgram::User(_)) => {
             let reason = "the servers do not show their disks, so only a crash in the script can reveal a lost write";
-            experiment.judge.skip(DURABLE, reason);
+            experiment.judge_mut().skip(DURABLE, reason);
         }
         Consistency::Eventual | Consistency::Consensus => {}
     }
@@ -353,12 +353,13 @@ impl ScriptOperations {
 
 /// Returns why the checks that have held are too little for a pass.
 fn find_lack_of_evidence(experiment: &Experiment, summary: &Summary, script: ScriptOperations) -> Option<&'static str> {
-    // The network delivers messages even if servers never respond. Checking it is enough only if the user asked for that.
-    let wants_only_network = experiment.settings.promises.get(MESSAGES) == Some(&true)
+    // The network delivers messages even if servers never respond. Checking it is enough only if the user asked for
+    // that.
+    let wants_only_network = experiment.settings().promises.get(MESSAGES) == Some(&true)
         || promised_checks(experiment).iter().all(|check| check.name == MESSAGES);
     let has_only_checked_network = !wants_only_network && !summary.has_evidence_about_servers;
     // Commands at nodes can have made the state that servers with sockets show.
-    let is_tested_otherwise = summary.held.contains(&PROGRESS) || experiment.has_other_writers;
+    let is_tested_otherwise = summary.held.contains(&PROGRESS) || experiment.system().has_other_writers();
     match script {
         ScriptOperations::AllFailed if has_only_checked_network => {
             Some("no operation succeeded, so only the network was checked")

@@ -10,10 +10,11 @@ use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::{Code, Finding};
+use splitbrain_system::Evidence;
 
 use crate::commands::verification::{LINEARIZABLE, PropertyOutcome, PropertyViolation, RunCheck, conclude};
 use crate::judge::ResponseCheck;
-use crate::state::{Evidence, Experiment};
+use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
 /// Checks whether the answers of clients satisfy `guarantee`.
@@ -55,13 +56,13 @@ fn check_calls(experiment: &Experiment, operations: &[Call], guarantee: Guarante
     }
     // The search for a possible order may take very long. It stops when the run is interrupted or reaches its time
     // limit.
-    let must_end = || experiment.cluster.must_end();
+    let must_end = || experiment.cluster().must_end();
     let question = Question { guarantee, ..Question::default() };
     let check = |calls: &[Call]| {
         judge(calls, &question, &Budget::until(&must_end)).expect("all of these are operations on keys")
     };
     let HistoryVerdict { verdict, mut text, mut problems } = check(operations);
-    if experiment.settings.has_own_machine() {
+    if experiment.settings().has_own_machine() {
         for problem in &mut problems {
             offer_drawing(&mut problem.text);
         }
@@ -84,30 +85,30 @@ pub(super) fn note_coverage(experiment: &mut Experiment, evidence: &Evidence, na
     let implies_promise_is_broken = name == promised.name() || promised == ResponseCheck::Linearizable;
     match outcome {
         PropertyOutcome::Violated(_) if ResponseCheck::named(name).is_some() && implies_promise_is_broken => {
-            experiment.judge.exempt_responses();
+            experiment.judge_mut().exempt_responses();
         }
-        _ if name == promised.name() => experiment.judge.note_checked_responses(evidence.position()),
+        _ if name == promised.name() => experiment.judge_mut().note_checked_responses(evidence.position()),
         _ => {}
     }
 }
 
 /// Judges the responses that no command has checked, once a run has ended or stopped.
 pub fn check_remaining_responses(experiment: &mut Experiment) -> Result<(), RunError> {
-    let Some(evidence) = experiment.evidence.clone() else { return Ok(()) };
+    let Some(evidence) = experiment.system().evidence().cloned() else { return Ok(()) };
     let promised = ResponseCheck::promised_by(experiment.consistency());
-    let is_switched_off = experiment.settings.promises.get(promised.name()) == Some(&false);
+    let is_switched_off = experiment.settings().promises.get(promised.name()) == Some(&false);
     // Servers with sockets promise only what `agreement consensus` says.
-    let is_unpromised = experiment.settings.is_sampled() && promised != ResponseCheck::Linearizable;
-    if is_switched_off || is_unpromised || experiment.judge.has_checked_responses(evidence.position()) {
+    let is_unpromised = experiment.settings().is_sampled() && promised != ResponseCheck::Linearizable;
+    if is_switched_off || is_unpromised || experiment.judge().has_checked_responses(evidence.position()) {
         return Ok(());
     }
-    experiment.judge.note_checked_responses(evidence.position());
+    experiment.judge_mut().note_checked_responses(evidence.position());
     let mut end = evidence.position();
     if experiment.has_lost_disks() {
-        end = end.min(experiment.judge.disks_intact_at().number);
+        end = end.min(experiment.judge().disks_intact_at().number);
     }
-    if experiment.settings.is_sampled() {
-        end = end.min(experiment.judge.history_whole_until());
+    if experiment.settings().is_sampled() {
+        end = end.min(experiment.judge().history_whole_until());
     }
     let calls = history_until(&evidence.operations_outside_workloads(), end);
     let Some(HistoryVerdict { text, problems, .. }) = promised.find_violation(&calls) else { return Ok(()) };
@@ -119,7 +120,7 @@ pub fn check_remaining_responses(experiment: &mut Experiment) -> Result<(), RunE
 /// Returns whether the script has damaged disks, and the history had already failed `check` before that.
 fn fails_before_damage(experiment: &Experiment, calls: &[Call], check: impl Fn(&[Call]) -> HistoryVerdict) -> bool {
     experiment.has_lost_disks()
-        && check(&history_until(calls, experiment.judge.disks_intact_at().number)).verdict == Verdict::Failed
+        && check(&history_until(calls, experiment.judge().disks_intact_at().number)).verdict == Verdict::Failed
 }
 
 /// Returns the history as it was at the position `end`.

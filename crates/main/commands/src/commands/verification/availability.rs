@@ -9,11 +9,11 @@ use splitbrain_core::base::{NodeName, Time, counted};
 use splitbrain_core::fault::LinkFault;
 use splitbrain_core::trace::FailureKind;
 use splitbrain_protocols::Consistency;
+use splitbrain_system::{Evidence, names};
 
 use crate::commands::verification::recovery::{FailedProbe, can_probe, probe_clients, progress_limit};
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
-use crate::inspection::names;
-use crate::state::{Evidence, Experiment};
+use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 use splitbrain_proxy::{LinkEnds, both_ways};
 
@@ -28,7 +28,7 @@ pub(super) fn check_availability(
     if experiment.consistency() != Consistency::Consensus {
         return Ok(PropertyOutcome::NotApplicable("this check applies only to servers that use consensus".to_owned()));
     }
-    if !experiment.conditions.is_empty() {
+    if !experiment.conditions().is_empty() {
         return Ok(PropertyOutcome::no_evidence("a `when` command is still pending and may inject another fault"));
     }
     if experiment.active_faults().has_late_messages {
@@ -40,10 +40,10 @@ pub(super) fn check_availability(
             "no idle, connected client can reach a fault-free majority of the servers",
         ));
     }
-    let begin = experiment.cluster.now();
+    let begin = experiment.cluster().now();
     let limit = progress_limit(experiment);
     for (client, group) in &groups {
-        let deadline = experiment.cluster.now() + limit;
+        let deadline = experiment.cluster().now() + limit;
         if let Some(FailedProbe { operation, text: violation, .. }) = probe_clients(experiment, &[*client], deadline)? {
             let group = names(group);
             let text =
@@ -52,14 +52,14 @@ pub(super) fn check_availability(
         }
     }
     let clients = counted(groups.len() as u64, "client");
-    let took = Time(0) + (experiment.cluster.now() - begin);
+    let took = Time(0) + (experiment.cluster().now() - begin);
     let description = format!("{clients} with a majority that has no faults answered within {took} s");
     Ok(PropertyOutcome::held_for(groups.len(), "client").described_as(description))
 }
 
 /// Returns the clients that can be checked, each with a majority that must answer it.
 fn groups_of_clients(experiment: &Experiment) -> Vec<(NodeName, Vec<NodeName>)> {
-    let cluster = &experiment.cluster;
+    let cluster = experiment.cluster();
     let is_fault = |fault: &LinkFault| !matches!(fault, LinkFault::Delay(_));
     let links = cluster.link_states().into_iter();
     let faulty = links.filter(|(_, state)| state.faults.iter().any(|rule| is_fault(&rule.fault)));
@@ -69,16 +69,16 @@ fn groups_of_clients(experiment: &Experiment) -> Vec<(NodeName, Vec<NodeName>)> 
         let runs = cluster.is_running(*server) && cluster.runs_program(*server);
         runs && has_sound_disk && !cluster.has_pending_fault(*server)
     };
-    let servers: Vec<_> = experiment.replicas().into_iter().filter(is_healthy).collect();
-    let majority = experiment.majority();
+    let servers: Vec<_> = experiment.system().replicas().into_iter().filter(is_healthy).collect();
+    let majority = experiment.system().majority();
     let group_of = |client: NodeName| {
         let reached = servers.iter().copied().filter(|server| !is_faulty(&faulty, client, *server)).collect();
         Some((client, faultless_group(reached, majority, &faulty)?))
     };
     let may_ask = |client: &NodeName| {
-        let has_server = can_probe(experiment, *client) && !experiment.servers_of(*client).is_empty();
+        let has_server = can_probe(experiment, *client) && !experiment.system().servers_of(*client).is_empty();
         // A busy client would execute the new operation only after its current one.
-        has_server && !cluster.has_pending_fault(*client) && !experiment.operations.is_busy(*client)
+        has_server && !cluster.has_pending_fault(*client) && !experiment.system().operations().is_busy(*client)
     };
     cluster.node_names().into_iter().filter(may_ask).filter_map(group_of).collect()
 }

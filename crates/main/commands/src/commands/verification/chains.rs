@@ -9,14 +9,13 @@ use splitbrain_core::ledger::chain::verify;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_orchestrator::{RunError, ShownBlock};
 use splitbrain_protocols::Consistency;
+use splitbrain_system::{DumpKind, Evidence, Inspected, PollPauses, quoted};
 
 use crate::commands::verification::{
     CHAINS, PropertyOutcome, PropertyViolation, excuse_by_damaged_disks, rely_on_dumps,
 };
 use crate::execution::wait;
-use crate::inspection::{Inspected, quoted};
-use crate::state::{Evidence, Experiment};
-use crate::system::{PollPauses, StateView, read_chains};
+use crate::state::Experiment;
 
 /// Returns a block as `printBlockchain` shows it, with a label for its height.
 fn labelled(height: u64, block: &ShownBlock) -> String {
@@ -32,14 +31,15 @@ type Chain = (NodeName, Vec<ShownBlock>);
 /// Returns the chains of the running servers that show theirs. A dump that fails is tried again, because its server may
 /// still be starting. If it keeps failing, so does the run.
 pub(super) fn shown_chains(experiment: &mut Experiment) -> Result<Vec<Chain>, RunError> {
-    let mut servers = experiment.replicas();
-    servers.retain(|server| experiment.cluster.probe_node(*server, ProbePurpose::Comparison));
-    let deadline = experiment.cluster.now() + experiment.settings.operation_limit();
-    let mut pauses = PollPauses::new();
-    let mut states = read_chains(experiment, &servers)?;
-    while states.iter().any(|(_, state)| matches!(state, Inspected::Failed(_))) && experiment.cluster.now() < deadline {
-        wait(experiment, pauses.next(experiment.cluster.now(), deadline))?;
-        states = read_chains(experiment, &servers)?;
+    let mut servers = experiment.system().replicas();
+    servers.retain(|server| experiment.cluster_mut().probe_node(*server, ProbePurpose::Comparison));
+    let deadline = experiment.cluster().now() + experiment.settings().operation_limit();
+    let mut pauses = PollPauses::default();
+    let mut states = experiment.client().read_chains(&servers)?;
+    while states.iter().any(|(_, state)| matches!(state, Inspected::Failed(_))) && experiment.cluster().now() < deadline
+    {
+        wait(experiment, pauses.next(experiment.cluster().now(), deadline))?;
+        states = experiment.client().read_chains(&servers)?;
     }
     let mut chains = Vec::new();
     for (server, state) in states {
@@ -79,13 +79,13 @@ fn find_fork(chains: &[Chain]) -> Option<PropertyViolation> {
 
 /// Under consensus, looks for a fork after the recovery. A user's blocks need not have the built-in proof of work.
 pub(super) fn find_late_fork(experiment: &mut Experiment) -> Result<Option<PropertyOutcome>, RunError> {
-    let is_switched_off = experiment.settings.promises.get(CHAINS) == Some(&false);
+    let is_switched_off = experiment.settings().promises.get(CHAINS) == Some(&false);
     if experiment.consistency() != Consistency::Consensus || is_switched_off {
         return Ok(None);
     }
     let chains = shown_chains(experiment)?;
     if chains.is_empty() {
-        experiment.judge.skip(CHAINS, "no server reports its blockchain");
+        experiment.judge_mut().skip(CHAINS, "no server reports its blockchain");
     }
     let Some(fork) = find_fork(&chains) else { return Ok(None) };
     Ok(Some(if experiment.has_lost_disks() { excuse_by_damaged_disks(&fork) } else { fork.into() }))
@@ -114,7 +114,7 @@ pub(super) fn check_chains(experiment: &mut Experiment, _evidence: &Evidence) ->
     {
         return Ok(fork.into());
     }
-    rely_on_dumps(experiment, &[StateView::Chain])?;
+    rely_on_dumps(experiment, &[DumpKind::Chain])?;
     let count = counted(length as u64, "block");
     let servers = counted(chains.len() as u64, "server");
     Ok(PropertyOutcome::held_for(length, "block").described_as(format!("up to {count} on {servers}")))

@@ -1,38 +1,38 @@
 //! The rule for all comparisons of state: a dump or a digest is evidence only if it can show acknowledged writes.
 //!
-//! `system/dump_facts.rs` records the facts that prove that. A line that relies on a view without proof leaves a doubt.
+//! `DumpFacts` records the facts that prove that. A line that relies on a view without proof leaves a doubt.
 //! One more write then tests the view: in `verify all`, in a `verify` in the last line, or else at the end of the run,
 //! where no line can notice that write.
 
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::Completion;
 use splitbrain_orchestrator::RunError;
+use splitbrain_system::{Doubt, DumpKind, PollPauses};
 
-use crate::commands::operations::{await_answer, submit};
+use crate::commands::operations::submit;
 use crate::commands::verification::recovery::{can_probe, next_probe, recover_for_good};
 use crate::execution::{settle, wait};
 use crate::state::Experiment;
-use crate::system::{Doubt, PollPauses, StateView, read_chains, read_stores};
 
 /// Notes that the current line is void unless one of these views can show writes.
-pub fn rely_on_dumps(experiment: &mut Experiment, views: &[StateView]) -> Result<(), RunError> {
-    if views.is_empty() || experiment.trusts_any(views) || !experiment.has_acknowledged_write() {
+pub fn rely_on_dumps(experiment: &mut Experiment, views: &[DumpKind]) -> Result<(), RunError> {
+    if views.is_empty() || experiment.system().trusts_any(views) || !experiment.system().has_acknowledged_write() {
         return Ok(());
     }
     // The line may have compared only summaries, and an inspection takes no time.
-    if !experiment.settings.is_sampled() {
+    if !experiment.settings().is_sampled() {
         look_at(experiment, views)?;
     }
     let doubt = Doubt { line: experiment.current_line(), is_optional: experiment.is_optional(), views: views.to_vec() };
-    experiment.dumps.add_doubt(doubt);
+    experiment.system_mut().dumps_mut().add_doubt(doubt);
     Ok(())
 }
 
 /// Tests the views on which lines have relied without proof. Reports each line whose views show nothing of a new write,
 /// and returns those views.
-pub fn test_doubtful_dumps(experiment: &mut Experiment, may_end_faults: bool) -> Result<Vec<Vec<StateView>>, RunError> {
-    experiment.note_digests();
-    let mut doubts = experiment.dumps.take_doubts();
+pub fn test_doubtful_dumps(experiment: &mut Experiment, may_end_faults: bool) -> Result<Vec<Vec<DumpKind>>, RunError> {
+    experiment.system_mut().note_digests();
+    let mut doubts = experiment.system_mut().dumps_mut().take_doubts();
     if doubts.is_empty() {
         return Ok(Vec::new());
     }
@@ -42,10 +42,10 @@ pub fn test_doubtful_dumps(experiment: &mut Experiment, may_end_faults: bool) ->
     }
     look_again(experiment, &mut doubts)?;
     let has_written = !doubts.is_empty() && write_probe(experiment)?;
-    let deadline = experiment.cluster.now() + experiment.convergence_limit();
-    let mut pauses = PollPauses::new();
-    while has_written && !doubts.is_empty() && experiment.cluster.now() < deadline {
-        wait(experiment, pauses.next(experiment.cluster.now(), deadline))?;
+    let deadline = experiment.cluster().now() + experiment.system().convergence_limit();
+    let mut pauses = PollPauses::default();
+    while has_written && !doubts.is_empty() && experiment.cluster().now() < deadline {
+        wait(experiment, pauses.next(experiment.cluster().now(), deadline))?;
         look_again(experiment, &mut doubts)?;
     }
     for doubt in &doubts {
@@ -58,31 +58,31 @@ pub fn test_doubtful_dumps(experiment: &mut Experiment, may_end_faults: bool) ->
 fn look_again(experiment: &mut Experiment, doubts: &mut Vec<Doubt>) -> Result<(), RunError> {
     let views: Vec<_> = doubts.iter().flat_map(|doubt| doubt.views.clone()).collect();
     look_at(experiment, &views)?;
-    doubts.retain(|doubt| !experiment.trusts_any(&doubt.views));
+    doubts.retain(|doubt| !experiment.system().trusts_any(&doubt.views));
     Ok(())
 }
 
 /// Reads views at all running servers, which records the facts about them.
-fn look_at(experiment: &mut Experiment, views: &[StateView]) -> Result<(), RunError> {
-    let mut servers = experiment.replicas();
-    servers.retain(|server| experiment.cluster.is_running(*server));
-    experiment.note_digests();
-    if views.contains(&StateView::Store) {
-        read_stores(experiment, &servers)?;
+fn look_at(experiment: &mut Experiment, views: &[DumpKind]) -> Result<(), RunError> {
+    let mut servers = experiment.system().replicas();
+    servers.retain(|server| experiment.cluster().is_running(*server));
+    experiment.system_mut().note_digests();
+    if views.contains(&DumpKind::Store) {
+        experiment.client().read_stores(&servers)?;
     }
-    if views.contains(&StateView::Chain) {
-        read_chains(experiment, &servers)?;
+    if views.contains(&DumpKind::Chain) {
+        experiment.client().read_chains(&servers)?;
     }
     Ok(())
 }
 
 /// Lets one client after the other write a key of its own. Returns whether a write was acknowledged.
 fn write_probe(experiment: &mut Experiment) -> Result<bool, RunError> {
-    for client in experiment.cluster.node_names() {
-        if can_probe(experiment, client) && !experiment.operations.is_busy(client) {
+    for client in experiment.cluster().node_names() {
+        if can_probe(experiment, client) && !experiment.system().operations().is_busy(client) {
             let put = next_probe(experiment, client);
             let ticket = submit(experiment, client, put)?;
-            let completion = await_answer(experiment, ticket)?;
+            let completion = experiment.client().await_answer(ticket)?;
             settle(experiment)?;
             if matches!(completion, Completion::Ok(_)) {
                 return Ok(true);

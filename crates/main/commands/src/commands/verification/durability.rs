@@ -6,10 +6,10 @@ use splitbrain_checker::history::Call;
 use splitbrain_core::base::{NodeName, Time, counted};
 use splitbrain_core::ledger::EntryRecord;
 use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_system::{Evidence, names, quoted};
 
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
-use crate::inspection::{names, quoted};
-use crate::state::{Evidence, Experiment};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{DurableLog, RunError, ServerProgram};
 
 /// A write as clients and logs name it: its client, and the canonical text of the operation.
@@ -28,7 +28,7 @@ pub(super) fn check_durability(experiment: &mut Experiment, evidence: &Evidence)
     if acknowledged.is_empty() {
         return Ok(PropertyOutcome::no_evidence("no write was acknowledged"));
     }
-    let program = experiment.settings.server_program.clone();
+    let program = experiment.settings().server_program.clone();
     if !matches!(program, ServerProgram::Protocol(_)) {
         return Ok(PropertyOutcome::inconclusive("this check can read only the disks of the built-in servers"));
     }
@@ -36,8 +36,8 @@ pub(super) fn check_durability(experiment: &mut Experiment, evidence: &Evidence)
     let mut disks = Vec::new();
     for &server in &config.members {
         // A member that was never started has no disk.
-        let Some(log) = experiment.cluster.durable_log(server, &program, &config)? else { continue };
-        let is_damaged = experiment.cluster.has_damaged_disk(server);
+        let Some(log) = experiment.cluster_mut().durable_log(server, &program, &config)? else { continue };
+        let is_damaged = experiment.cluster().has_damaged_disk(server);
         let entries = match log {
             DurableLog::Blocks(entries) => entries,
             // A server may refuse a log that the script has damaged. The log then counts as empty.

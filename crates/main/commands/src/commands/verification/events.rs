@@ -2,9 +2,10 @@
 
 use splitbrain_core::base::counted;
 use splitbrain_protocols::multi_paxos;
+use splitbrain_system::Evidence;
 
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
-use crate::state::{Evidence, Experiment};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram};
 
 /// Returns whether a term can have at most one leader. This does not hold for Multi-Paxos: its ballots consist of a
@@ -14,13 +15,13 @@ pub(super) fn has_exclusive_terms(program: &ServerProgram) -> bool {
 }
 
 pub(super) fn check_leaders(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
-    if !has_exclusive_terms(&experiment.settings.server_program) {
+    if !has_exclusive_terms(&experiment.settings().server_program) {
         let text = "this check does not apply to Multi-Paxos, where two leaders can have the same ballot number";
         return Ok(PropertyOutcome::inconclusive(text));
     }
     let notes = evidence.notes();
     if let Some(rivals) = notes.rival_leaders() {
-        let precedes_damage = rivals.at.is_some_and(|at| at < experiment.judge.disks_intact_at().at);
+        let precedes_damage = rivals.at.is_some_and(|at| at < experiment.judge().disks_intact_at().at);
         return Ok(PropertyViolation { precedes_damage, ..PropertyViolation::of_problem(rivals) }.into());
     }
     let (terms, servers) = notes.leader_counts();
@@ -35,7 +36,7 @@ pub(super) fn check_message_counts(
     experiment: &mut Experiment,
     evidence: &Evidence,
 ) -> Result<PropertyOutcome, RunError> {
-    let counts = experiment.cluster.message_counts();
+    let counts = experiment.cluster().message_counts();
     let notes = evidence.notes();
     if let Some(violation) = notes.miscounted_messages(counts.in_flight + counts.held) {
         return Ok(PropertyViolation::new(violation).into());

@@ -10,8 +10,7 @@ use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::Problem;
 use splitbrain_protocols::Consistency;
-
-use crate::inspection::quoted;
+use splitbrain_system::quoted;
 
 /// What a server holds for some keys, by their canonical texts. A key that was not read has no entry.
 pub(super) type Store = BTreeMap<String, Option<Value>>;
@@ -87,8 +86,8 @@ fn is_linearizable_read(calls: &[&Call], found: Option<&Value>, budget: &Budget<
     judged.verdict != Verdict::Failed
 }
 
-/// Returns whether `found` is the value of a write that no acknowledged write has replaced. Stamps order writes. Without
-/// them, only a server's own writes have a known order.
+/// Returns whether `found` is the value of a write that no acknowledged write has replaced. Stamps order writes.
+/// Without them, only a server's own writes have a known order.
 fn may_have_won(calls: &[&Call], found: Option<&Value>) -> bool {
     let acknowledged = || calls.iter().filter(|call| is_acknowledged_write(call));
     let newest_stamp = acknowledged().filter_map(|write| write.stamp()).max();

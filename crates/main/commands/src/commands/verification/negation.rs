@@ -36,7 +36,7 @@ struct Results {
 impl Verify {
     /// Executes the check as the command after `!`. `statement` is that command.
     pub fn expect_violation(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let Some(evidence) = experiment.evidence.clone() else {
+        let Some(evidence) = experiment.system().evidence().cloned() else {
             return conclude(experiment, "verify", PropertyOutcome::inconclusive(NO_HISTORY));
         };
         let mut results = Results::default();
@@ -86,7 +86,7 @@ impl Results {
             PropertyOutcome::Violated(violation) => {
                 experiment.transcribe(&format!("{name}: violated, as expected"))?;
                 if shows_wrong_data(name, experiment.consistency()) {
-                    experiment.judge.expect_wrong_data();
+                    experiment.judge_mut().expect_wrong_data();
                 }
                 self.violations.push(format!("{name}: {}", first_line(&violation.text)));
             }

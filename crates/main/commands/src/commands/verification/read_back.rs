@@ -14,17 +14,15 @@ use splitbrain_core::store::Value;
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::ErrorCode;
 use splitbrain_protocols::Consistency;
+use splitbrain_system::{Evidence, Inspected, KeyReads, ReadError, Retries, names, quoted};
 
-use crate::commands::stabilization::{end_rounds, let_servers_agree};
 use crate::commands::verification::answers::{history_until, lacks_successful_read};
 use crate::commands::verification::chains::shown_chains;
 use crate::commands::verification::lost_writes::{Store, WrittenKeys, describe_value, written_keys};
 use crate::commands::verification::recovery::{CONVERGED, Reach, progress_limit, unless_excused};
 use crate::commands::verification::{DURABLE, PropertyOutcome, PropertyViolation};
 use crate::execution::wait;
-use crate::inspection::{Inspected, names, quoted};
-use crate::state::{Evidence, Experiment, Retries};
-use crate::system::{KeyReads, ReadError, read_chain_lengths, read_keys, read_sorted_stores};
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram, SystemPart};
 
 /// The names of this step and of its parts, in notes.
@@ -46,10 +44,14 @@ pub(super) struct Occasion {
 impl Occasion {
     pub fn of(experiment: &Experiment) -> Self {
         let has_background_work =
-            experiment.workloads.running.is_some() || experiment.node_commands.next_deadline().is_some();
+            experiment.workloads().running.is_some() || experiment.system().node_commands().next_deadline().is_some();
         Self {
-            is_last: experiment.reports.is_last_line && !has_background_work,
-            had_stopped_server: experiment.servers.iter().any(|server| !experiment.cluster.runs_program(*server)),
+            is_last: experiment.is_last_line() && !has_background_work,
+            had_stopped_server: experiment
+                .system()
+                .joined_servers()
+                .iter()
+                .any(|server| !experiment.cluster().runs_program(*server)),
         }
     }
 }
@@ -97,7 +99,7 @@ impl WriteSearch {
         let mut keys = Vec::new();
         if is_promised {
             keys = written_keys(&evidence.operations_of_joined_clients());
-            keys.retain(|key| !experiment.settings.is_probe_key(key));
+            keys.retain(|key| !experiment.settings().is_probe_key(key));
         }
         if !WrittenKeys::new(&keys, &evidence.operations()).has_acknowledged_write() {
             keys.clear();
@@ -115,7 +117,7 @@ impl WriteSearch {
         evidence: &Evidence,
         occasion: Occasion,
     ) -> Result<bool, RunError> {
-        let all_run = experiment.replicas().into_iter().all(|server| experiment.cluster.is_running(server));
+        let all_run = experiment.system().replicas().into_iter().all(|server| experiment.cluster().is_running(server));
         if self.keys.is_empty() || !all_run || !are_stores_enough(experiment, evidence, occasion)? {
             return Ok(false);
         }
@@ -134,8 +136,8 @@ impl WriteSearch {
             return Ok(ReadBackResult::Skipped);
         }
         experiment.begin_stage("read the writes back")?;
-        experiment.judge.begin_check();
-        let begin = experiment.cluster.now();
+        experiment.judge_mut().begin_check();
+        let begin = experiment.cluster().now();
         let reach = Reach::now(experiment);
         let defect = if reach.servers.is_empty() {
             Some(Defect::NoAccess("no server is free of faults"))
@@ -155,7 +157,7 @@ impl WriteSearch {
             (None, Some(obstacle)) if !occasion.is_last => {
                 let servers = experiment.describe(|| names(&reach.servers));
                 let reason = format!("the writes were looked for only at {servers}, as far as they could get there");
-                experiment.judge.skip(READ_BACK, &format!("{reason}, because {obstacle}"));
+                experiment.judge_mut().skip(READ_BACK, &format!("{reason}, because {obstacle}"));
                 ReadBackResult::Confirmed
             }
             (_, Some(obstacle)) => kept_by_fault(experiment, occasion, &obstacle),
@@ -175,7 +177,7 @@ impl WriteSearch {
         if are_stores_enough(experiment, evidence, occasion)? {
             // Stores that only lag behind must not cause reads.
             if !matches!(self.inspect(experiment, evidence, reach)?, Inspection::Complete) {
-                exchange(experiment, experiment.convergence_limit())?;
+                exchange(experiment, experiment.system().convergence_limit())?;
             }
             if matches!(self.inspect(experiment, evidence, reach)?, Inspection::Complete) {
                 return Ok(None);
@@ -192,7 +194,7 @@ impl WriteSearch {
                 Defect::NoAccess(_) => reach.obstacle.is_some(),
                 Defect::Difference(_) => false,
             };
-            let now = experiment.cluster.now();
+            let now = experiment.cluster().now();
             let deadline = *deadline.get_or_insert(now + recovery_limit(experiment));
             if is_final || now >= deadline {
                 return Ok(Some(defect));
@@ -200,7 +202,7 @@ impl WriteSearch {
             // Digests may agree although the values do not.
             let until = deadline.min(now + pause);
             exchange(experiment, until - now)?;
-            wait(experiment, until.max(experiment.cluster.now()) - experiment.cluster.now())?;
+            wait(experiment, until.max(experiment.cluster().now()) - experiment.cluster().now())?;
             pause = pause.times(2);
         }
     }
@@ -227,7 +229,9 @@ impl WriteSearch {
             }
             // Without reads, the stores are the only evidence. They show a loss only if they show keys as they are.
             (Some(Defect::NoAccess(_)), Inspection::Complete) => None,
-            (Some(Defect::NoAccess(_)), Inspection::Lacking(problem)) if experiment.dumps.store_names_writes() => {
+            (Some(Defect::NoAccess(_)), Inspection::Lacking(problem))
+                if experiment.system().dumps().store_names_writes() =>
+            {
                 Some(Defect::Loss(problem))
             }
             // The stores show what the server misses, and no fault excuses that.
@@ -239,7 +243,7 @@ impl WriteSearch {
             }
             (None, Inspection::Different(how)) => {
                 let reason = format!("without a `digest` or a blockchain, stores may differ, and here {how}");
-                experiment.judge.skip(EQUAL_STORES, &reason);
+                experiment.judge_mut().skip(EQUAL_STORES, &reason);
                 None
             }
             (defect, _) => defect,
@@ -249,7 +253,7 @@ impl WriteSearch {
     fn inspect(&self, experiment: &mut Experiment, evidence: &Evidence, reach: &Reach) -> Result<Inspection, RunError> {
         let position = evidence.position();
         let mut stores = Vec::new();
-        for (server, store) in read_sorted_stores(experiment, &reach.servers)? {
+        for (server, store) in experiment.client().read_sorted_stores(&reach.servers)? {
             let Inspected::Shown(entries) = store else { return Ok(Inspection::Unclear) };
             let mut store: Store = self.keys.iter().map(|key| (key.canonical().to_string(), None)).collect();
             for (key, value) in entries {
@@ -279,7 +283,7 @@ impl WriteSearch {
         reach: &Reach,
     ) -> Result<Option<Defect>, RunError> {
         let is_eventual = experiment.consistency() == Consistency::Eventual;
-        let can_wait_long = occasion.is_last && !experiment.cluster.goes_by_wall_clock();
+        let can_wait_long = occasion.is_last && !experiment.cluster().goes_by_wall_clock();
         let retries = if reach.obstacle.is_some() {
             Retries::None
         } else if is_eventual || can_wait_long && occasion.had_stopped_server {
@@ -288,7 +292,8 @@ impl WriteSearch {
             Retries::UntilOneAnswers
         };
         let position = evidence.position();
-        let reads = read_keys(experiment, &reach.servers, &self.keys, retries)?;
+        let separates = |client, server| reach.separates(client, server);
+        let reads = experiment.client().read_keys(&reach.servers, &self.keys, retries, separates)?;
         if reads.is_empty() {
             return Ok(Some(Defect::NoAccess("no idle client reaches a server")));
         }
@@ -349,7 +354,7 @@ impl WriteSearch {
             }
             calls = &reachable;
         }
-        let must_end = || experiment.cluster.must_end();
+        let must_end = || experiment.cluster().must_end();
         let keys = WrittenKeys::new(&self.keys, calls);
         let mut problem = keys.find_lost_write(store, consistency, &Budget::until(&must_end))?;
         problem.text = experiment.render(format_args!("on {server}, {}", problem.text));
@@ -374,13 +379,15 @@ impl FinalHistory {
 
 /// Returns why the final values of keys cannot be judged.
 fn find_obstacle(experiment: &Experiment, evidence: &Evidence) -> Option<&'static str> {
-    Some(if experiment.judge.expects_wrong_data() {
+    Some(if experiment.judge().expects_wrong_data() {
         "the script expects a violation"
     } else if experiment.has_lost_disks() {
         "the script damaged disks"
-    } else if experiment.settings.server_program.has_unknown_agreement() {
+    } else if experiment.settings().server_program.has_unknown_agreement() {
         "the servers declare no consistency model"
-    } else if !experiment.settings.is_sampled() && experiment.replicas().len() < experiment.servers.len() {
+    } else if !experiment.settings().is_sampled()
+        && experiment.system().replicas().len() < experiment.system().joined_servers().len()
+    {
         "some servers do not use the node protocol"
     } else if evidence.has_other_requests() {
         "requests other than `put`, `get` and `cas` may have changed keys"
@@ -397,21 +404,22 @@ fn are_stores_enough(experiment: &mut Experiment, evidence: &Evidence, occasion:
     if lacks_successful_read(&evidence.operations()) {
         return Ok(false);
     }
-    if matches!(experiment.settings.server_program, ServerProgram::Protocol(_)) {
+    if matches!(experiment.settings().server_program, ServerProgram::Protocol(_)) {
         return Ok(true);
     }
     if occasion.is_last || !offered_by_all(experiment, SystemPart::Store) {
         return Ok(false);
     }
-    let has_chain = if experiment.settings.is_sampled() {
+    let has_chain = if experiment.settings().is_sampled() {
         offered_by_all(experiment, SystemPart::Chain)
     } else {
-        let lengths = read_chain_lengths(experiment, &experiment.replicas())?;
+        let replicas = experiment.system().replicas();
+        let lengths = experiment.client().read_chain_lengths(&replicas)?;
         lengths.iter().any(|(_, length)| matches!(length, Inspected::Shown(1..)))
     };
     if has_chain {
         let reason = "reads may add blocks, so they are made only in the last line, or if a store lacks a write";
-        experiment.judge.note_omission(EVERY_SERVER, reason);
+        experiment.judge_mut().note_omission(EVERY_SERVER, reason);
     }
     Ok(has_chain)
 }
@@ -421,22 +429,22 @@ fn can_read(experiment: &Experiment) -> bool {
 }
 
 fn offered_by_all(experiment: &Experiment, part: SystemPart) -> bool {
-    experiment.replicas().into_iter().all(|server| experiment.offers(server, part))
+    experiment.system().replicas().into_iter().all(|server| experiment.system().offers(server, part))
 }
 
 fn note_skipped(experiment: &mut Experiment, reason: &str) {
-    experiment.judge.skip(READ_BACK, &format!("the writes were not read back, because {reason}"));
+    experiment.judge_mut().skip(READ_BACK, &format!("the writes were not read back, because {reason}"));
 }
 
 /// Names the servers that have served no read although others have, as followers may.
 fn note_unread_servers(experiment: &mut Experiment, reach: &Reach, stores: &[(NodeName, Store)]) {
     let has_served = |server: &NodeName| stores.iter().any(|(other, store)| other == server && !store.is_empty());
     let (served, unread): (Vec<_>, Vec<_>) = reach.servers.iter().copied().partition(has_served);
-    let clients = &experiment.settings.clients;
-    let chooses_server = clients.iter().any(|client| experiment.has_client_console(*client, SystemPart::Get));
+    let clients = &experiment.settings().clients;
+    let chooses_server = clients.iter().any(|client| experiment.system().has_client_console(*client, SystemPart::Get));
     if !served.is_empty() && !unread.is_empty() && !chooses_server {
         let reason = experiment.describe(|| format!("no read was served by {}", names(&unread)));
-        experiment.judge.note_omission(EVERY_SERVER, &reason);
+        experiment.judge_mut().note_omission(EVERY_SERVER, &reason);
     }
 }
 
@@ -465,7 +473,7 @@ fn judge_defect(experiment: &Experiment, evidence: &Evidence, begin: Time, defec
         Defect::FailedRead(text, _) | Defect::Difference(text) => (CONVERGED, describe_difference(experiment, &text)),
     };
     // A wrong clock or a slow link can delay a response or an exchange.
-    match unless_excused(experiment, evidence, begin, &experiment.cluster.node_names(), violation) {
+    match unless_excused(experiment, evidence, begin, &experiment.cluster().node_names(), violation) {
         PropertyOutcome::Violated(violation) => ReadBackResult::Violated(name, violation),
         PropertyOutcome::Undecided(cause) => ReadBackResult::Undecided(cause.text),
         PropertyOutcome::Held(_) | PropertyOutcome::NotApplicable(_) => {
@@ -476,25 +484,29 @@ fn judge_defect(experiment: &Experiment, evidence: &Evidence, begin: Time, defec
 
 /// Returns the time that servers have to recover and to exchange their data.
 fn recovery_limit(experiment: &Experiment) -> Span {
-    experiment.convergence_limit().max(progress_limit(experiment))
+    experiment.system().convergence_limit().max(progress_limit(experiment))
 }
 
 /// Lets the servers exchange their data until they agree, at most for `limit`.
 fn exchange(experiment: &mut Experiment, limit: Span) -> Result<(), RunError> {
-    let stabilized = let_servers_agree(experiment, limit)?;
-    end_rounds(experiment, &stabilized.components)
+    let stabilized = experiment.client().let_servers_agree(limit)?;
+    experiment.client().end_rounds(&stabilized.components)
 }
 
-/// Returns whether the servers claim to be replicas of one state. Otherwise each may hold a part, as in a quorum register.
+/// Returns whether the servers claim to be replicas of one state. Otherwise each may hold a part, as in a quorum
+/// register.
 fn promise_equal_stores(experiment: &mut Experiment) -> Result<bool, RunError> {
-    if experiment.has_dumps() || experiment.servers.iter().all(|server| experiment.cluster.digest(*server).is_some()) {
+    if experiment.system().has_dumps()
+        || experiment.system().joined_servers().iter().all(|server| experiment.cluster().digest(*server).is_some())
+    {
         return Ok(true);
     }
     if experiment.consistency() == Consistency::Eventual {
         return Ok(false);
     }
     let chains = shown_chains(experiment)?;
-    Ok(chains.len() == experiment.servers.len() && chains.iter().any(|(_, blocks)| !blocks.is_empty()))
+    Ok(chains.len() == experiment.system().joined_servers().len()
+        && chains.iter().any(|(_, blocks)| !blocks.is_empty()))
 }
 
 /// Returns the first key for which two servers have shown different values, in words.
@@ -509,7 +521,7 @@ fn find_difference(stores: &[(NodeName, Store)]) -> Option<String> {
 }
 
 fn describe_difference(experiment: &Experiment, difference: &str) -> PropertyViolation {
-    let advice = if experiment.settings.is_sampled() {
+    let advice = if experiment.settings().is_sampled() {
         "if the servers need longer, give `run` a larger `timeout=`".to_owned()
     } else {
         format!(

@@ -11,20 +11,17 @@ use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
 use splitbrain_core::wording::Disagreement;
 use splitbrain_protocols::Consistency;
+use splitbrain_system::{Component, Evidence, Inspected, OperationTicket, PollPauses, Stabilized, quoted};
 
-use crate::commands::operations::{await_answer_until, await_pending_operations, printed_value, submit};
-use crate::commands::stabilization::{
-    Component, Stabilized, await_equal_dumps, end_rounds, how_to_report_digest, let_servers_agree,
-};
+use crate::commands::operations::{printed_value, submit};
+use crate::commands::stabilization::how_to_report_digest;
 use crate::commands::verification::chains::{has_opaque_blocks, shown_chains};
 use crate::commands::verification::lost_writes::describe_value;
 use crate::commands::verification::{PropertyOutcome, PropertyViolation, rely_on_dumps};
 use crate::execution::{await_consoles, restore_connections, settle, type_start_lines, wait};
-use crate::inspection::{Inspected, inspect, quoted};
 use crate::judge::{ActiveFaults, CheckScope, Excuse, FailedAttempts};
 use crate::readiness::await_readiness;
-use crate::state::{Evidence, Experiment, OperationTicket};
-use crate::system::PollPauses;
+use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster, SystemPart};
 
 /// The name of the check that servers come to hold the same.
@@ -34,15 +31,16 @@ pub(super) const PROGRESS: &str = "progress";
 
 /// Returns whether any server reports a digest of its state, or shows dumps. User programs need not.
 fn are_comparable(experiment: &Experiment) -> bool {
-    experiment.has_dumps() || experiment.servers.iter().any(|server| experiment.cluster.digest(*server).is_some())
+    experiment.system().has_dumps()
+        || experiment.system().joined_servers().iter().any(|server| experiment.cluster().digest(*server).is_some())
 }
 
 pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
-    if !experiment.servers.iter().any(|server| experiment.cluster.is_alive(*server)) {
+    if !experiment.system().joined_servers().iter().any(|server| experiment.cluster().is_alive(*server)) {
         return Ok(PropertyOutcome::no_evidence("no server is running"));
     }
     if !are_comparable(experiment) {
-        let how = if experiment.settings.is_sampled() {
+        let how = if experiment.settings().is_sampled() {
             "if `run` has the option `store` or `chain`"
         } else {
             how_to_report_digest(experiment)
@@ -51,17 +49,19 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
             "no server reports its state for comparison; a server does so {how}"
         )));
     }
-    let limit = experiment.convergence_limit();
-    let begin = experiment.cluster.now();
-    let Stabilized { components, difference, are_dumps_empty } = let_servers_agree(experiment, limit)?;
-    end_rounds(experiment, &components)?;
+    let limit = experiment.system().convergence_limit();
+    let begin = experiment.cluster().now();
+    let Stabilized { components, difference, are_dumps_empty } = experiment.client().let_servers_agree(limit)?;
+    experiment.client().end_rounds(&components)?;
     match difference {
         // Under consensus, servers promise nothing if no connected group has a majority.
         Some(difference) if components.is_empty() => return Ok(PropertyOutcome::NotApplicable(difference.to_string())),
         // Only different states are a violation. Operations that still wait to be decided are none.
-        Some(difference) if experiment.has_dumps() || !components.iter().all(|it| it.agrees(&experiment.cluster)) => {
+        Some(difference)
+            if experiment.system().has_dumps() || !components.iter().all(|it| it.agrees(experiment.cluster())) =>
+        {
             let violation = describe_divergence(limit, &difference);
-            let differing = components.iter().filter(|component| !component.agrees(&experiment.cluster));
+            let differing = components.iter().filter(|component| !component.agrees(experiment.cluster()));
             let servers: Vec<_> = differing.flat_map(Component::servers).collect();
             return Ok(unless_excused(experiment, evidence, begin, &servers, violation));
         }
@@ -69,12 +69,12 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
     }
     let operations = evidence.operations();
     let writes: Vec<_> = operations.iter().filter(|operation| operation.written().is_some()).collect();
-    rely_on_dumps(experiment, &experiment.compared_views())?;
+    rely_on_dumps(experiment, &experiment.system().compared_views())?;
     if are_dumps_empty {
         return Ok(PropertyOutcome::no_evidence("every server has shown an empty state"));
     }
     // A dump with entries shows that something has written, if only a command at a node.
-    if !experiment.has_dumps() && !writes.iter().any(|write| write.succeeded().is_some()) {
+    if !experiment.system().has_dumps() && !writes.iter().any(|write| write.succeeded().is_some()) {
         return Ok(PropertyOutcome::no_evidence("no write was acknowledged"));
     }
     if experiment.consistency() == Consistency::Eventual
@@ -89,7 +89,8 @@ pub(super) fn check_convergence(experiment: &mut Experiment, evidence: &Evidence
     let groups = counted(components.len() as u64, "connected group");
     let description = format!("{groups}, of {} servers", sizes.join(" and "));
     let held = PropertyOutcome::held_for(components.len(), "group").described_as(description);
-    let are_all_apart = experiment.servers.len() > 1 && components.iter().all(|group| group.servers().len() == 1);
+    let are_all_apart =
+        experiment.system().joined_servers().len() > 1 && components.iter().all(|group| group.servers().len() == 1);
     Ok(if are_all_apart { held.insufficient() } else { held })
 }
 
@@ -103,7 +104,7 @@ pub(super) fn compare_recovered(
     let is_eventual = experiment.consistency() == Consistency::Eventual;
     // `converged` and `progress` have compared dumps last. But `progress` has compared digests before its writes, when
     // restarted servers may agree only because none has committed anything yet.
-    let is_piped = experiment.settings.server_program.piped().is_some();
+    let is_piped = experiment.settings().server_program.piped().is_some();
     if !has_changed && !is_piped || Reach::now(experiment).obstacle.is_some() {
         return Ok(None);
     }
@@ -114,23 +115,23 @@ pub(super) fn compare_recovered(
         return Ok(None);
     }
     experiment.begin_stage("compare the servers")?;
-    experiment.judge.begin_check();
-    let begin = experiment.cluster.now();
-    let limit = if is_eventual { experiment.convergence_limit() } else { progress_limit(experiment) };
-    let Stabilized { components, mut difference, .. } = let_servers_agree(experiment, limit)?;
-    end_rounds(experiment, &components)?;
+    experiment.judge_mut().begin_check();
+    let begin = experiment.cluster().now();
+    let limit = if is_eventual { experiment.system().convergence_limit() } else { progress_limit(experiment) };
+    let Stabilized { components, mut difference, .. } = experiment.client().let_servers_agree(limit)?;
+    experiment.client().end_rounds(&components)?;
     // Requests that still wait to be decided are no difference.
-    difference.take_if(|it| !experiment.settings.is_sampled() && !matches!(it, Disagreement::Digests(_)));
+    difference.take_if(|it| !experiment.settings().is_sampled() && !matches!(it, Disagreement::Digests(_)));
     difference.take_if(|_| !compares_state);
     if compares_chains && difference.is_none() {
-        difference = await_equal_dumps(experiment, limit)?.difference;
+        difference = experiment.client().await_equal_dumps(limit)?.difference;
     }
     let Some(difference) = difference else {
-        rely_on_dumps(experiment, &experiment.compared_views())?;
+        rely_on_dumps(experiment, &experiment.system().compared_views())?;
         return Ok(None);
     };
     let violation = describe_divergence(limit, &difference);
-    Ok(Some(unless_excused(experiment, evidence, begin, &experiment.replicas(), violation)))
+    Ok(Some(unless_excused(experiment, evidence, begin, &experiment.system().replicas(), violation)))
 }
 
 fn describe_divergence(limit: Span, difference: &Disagreement) -> PropertyViolation {
@@ -151,7 +152,7 @@ fn lost_write(
         }
     }
     // A user's own program may order writes by other rules.
-    if !matches!(experiment.settings.server_program, ServerProgram::Protocol(_)) {
+    if !matches!(experiment.settings().server_program, ServerProgram::Protocol(_)) {
         return Ok(None);
     }
     Ok(misordered_write(experiment, operations).map(PropertyViolation::new))
@@ -166,10 +167,12 @@ fn stale_value(
     let servers = component.servers();
     // The servers of the group agree, so it is enough to read the store of one.
     let Some(&first) = servers.first() else { return Ok(None) };
-    let Inspected::Shown(store) = inspect(experiment, first, SimulatedCluster::inspect_store)? else { return Ok(None) };
+    let Inspected::Shown(store) = experiment.system_mut().inspect(first, SimulatedCluster::inspect_store)? else {
+        return Ok(None);
+    };
     let held: BTreeMap<_, _> = store.into_iter().map(|(key, value)| (key.canonical().to_string(), value)).collect();
     // A damaged disk may have lost writes that its server had acknowledged, so these prove nothing.
-    let is_intact = |server: &NodeName| servers.contains(server) && !experiment.cluster.has_damaged_disk(*server);
+    let is_intact = |server: &NodeName| servers.contains(server) && !experiment.cluster().has_damaged_disk(*server);
     let key_of = |write: &Call| write.operation().key().canonical().to_string();
     let mut newest: BTreeMap<String, (Stamp, &Call)> = BTreeMap::new();
     for write in writes {
@@ -227,7 +230,7 @@ impl<'c> StampedCall<'c> {
 fn misordered_write(experiment: &Experiment, calls: &[Call]) -> Option<String> {
     let mut responses: Vec<_> = calls.iter().filter_map(StampedCall::of).collect();
     // A server with a damaged disk may have forgotten its clock.
-    responses.retain(|response| !experiment.cluster.has_damaged_disk(response.server));
+    responses.retain(|response| !experiment.cluster().has_damaged_disk(response.server));
     responses.sort_by_key(|response| response.answered);
     // The newest stamp that each server had answered for each key, with an entry for each time at which it changed. The
     // entries are in the order of time, which the binary search below needs.
@@ -261,26 +264,26 @@ const ELECTIONS: u64 = 20;
 
 /// Returns the time within which clients must get answers.
 pub(super) fn progress_limit(experiment: &Experiment) -> Span {
-    if experiment.settings.is_sampled() {
+    if experiment.settings().is_sampled() {
         // Their election timeouts are unknown.
-        return experiment.convergence_limit();
+        return experiment.system().convergence_limit();
     }
-    limits::election_after(experiment.settings.largest_delay()).times(ELECTIONS)
+    limits::election_after(experiment.settings().largest_delay()).times(ELECTIONS)
 }
 
 pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -> Result<PropertyOutcome, RunError> {
     let limit = progress_limit(experiment);
-    let begin = experiment.cluster.now();
+    let begin = experiment.cluster().now();
     clear_faults(experiment)?;
     // This wait would demand again what the user has switched off.
-    let may_differ = experiment.settings.promises.get(CONVERGED) == Some(&false);
+    let may_differ = experiment.settings().promises.get(CONVERGED) == Some(&false);
     if are_comparable(experiment)
         && !may_differ
         && let Some(violation) = find_divergence(experiment, limit)?
     {
-        return Ok(unless_excused(experiment, evidence, begin, &experiment.servers(), violation));
+        return Ok(unless_excused(experiment, evidence, begin, &experiment.system().servers(), violation));
     }
-    let nodes = experiment.cluster.node_names();
+    let nodes = experiment.cluster().node_names();
     let clients: Vec<_> = nodes.into_iter().filter(|node| can_probe(experiment, *node)).collect();
     if clients.is_empty() {
         return Ok(PropertyOutcome::no_evidence("there is no client to send requests"));
@@ -293,16 +296,16 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
         if has_wrong_value && experiment.consistency() == Consistency::Consensus {
             return Ok(violation.into());
         }
-        return Ok(unless_excused(experiment, evidence, begin, &experiment.cluster.node_names(), violation));
+        return Ok(unless_excused(experiment, evidence, begin, &experiment.cluster().node_names(), violation));
     }
-    let took = Time(0) + (experiment.cluster.now() - begin);
+    let took = Time(0) + (experiment.cluster().now() - begin);
     // These operations may have been the first of their kind.
-    if experiment.has_dumps()
+    if experiment.system().has_dumps()
         && !may_differ
         && let Some(mut violation) = find_divergence(experiment, limit)?
     {
         violation.text += "\nthey agreed until each client wrote and read a key for this check";
-        return Ok(unless_excused(experiment, evidence, begin, &experiment.servers(), violation));
+        return Ok(unless_excused(experiment, evidence, begin, &experiment.system().servers(), violation));
     }
     let description =
         format!("{} answered {took} s after all faults were lifted", counted(clients.len() as u64, "client"));
@@ -311,8 +314,8 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
 
 /// Lets the servers agree, and returns a violation if they do not within `limit`.
 fn find_divergence(experiment: &mut Experiment, limit: Span) -> Result<Option<PropertyViolation>, RunError> {
-    let Stabilized { components, difference, .. } = let_servers_agree(experiment, limit)?;
-    end_rounds(experiment, &components)?;
+    let Stabilized { components, difference, .. } = experiment.client().let_servers_agree(limit)?;
+    experiment.client().end_rounds(&components)?;
     Ok(difference.map(|difference| describe_divergence(limit, &difference)))
 }
 
@@ -325,7 +328,7 @@ pub(super) fn unless_excused(
     nodes: &[NodeName],
     violation: PropertyViolation,
 ) -> PropertyOutcome {
-    let links = |from, to| is_link_needed(&experiment.cluster, nodes, from, to);
+    let links = |from, to| is_link_needed(experiment.cluster(), nodes, from, to);
     let scope = CheckScope { nodes, links: Some(&links), since: begin, attempts: FailedAttempts::Many };
     match experiment.find_excuse(scope).or_else(|| unfinished_work(experiment, evidence, begin)) {
         Some(excuse) => {
@@ -355,28 +358,27 @@ fn unfinished_work(experiment: &Experiment, evidence: &Evidence, begin: Time) ->
     // busy, but stuck.
     // The operations of the check itself excuse nothing.
     let operations = evidence.operations_of_joined_clients();
-    let is_pending = |call: &Call| call.ended.is_none() && !experiment.settings.is_probe_key(call.operation().key());
+    let is_pending = |call: &Call| call.ended.is_none() && !experiment.settings().is_probe_key(call.operation().key());
     if operations.iter().any(is_pending) && last_answer_to_script(experiment, evidence).is_some_and(|at| at > begin) {
         return Some(Excuse::PendingOperations);
     }
-    if experiment.members().len() > experiment.servers.len() { Some(Excuse::MissingMembers) } else { None }
+    if experiment.system().members().len() > experiment.system().joined_servers().len() {
+        Some(Excuse::MissingMembers)
+    } else {
+        None
+    }
 }
 
 /// Returns when an operation other than a probe has last succeeded.
 fn last_answer_to_script(experiment: &Experiment, evidence: &Evidence) -> Option<Time> {
     let operations = evidence.operations();
-    let of_script = operations.iter().filter(|call| !experiment.settings.is_probe_key(call.operation().key()));
+    let of_script = operations.iter().filter(|call| !experiment.settings().is_probe_key(call.operation().key()));
     of_script.filter_map(|call| Some(call.succeeded()?.at)).max()
 }
 
 /// Returns a write of a new value to the key that a client has for probes.
 pub(super) fn next_probe(experiment: &mut Experiment, client: NodeName) -> Operation {
-    Operation::Put { key: experiment.settings.probe_key(client), value: next_probe_value(experiment) }
-}
-
-fn next_probe_value(experiment: &mut Experiment) -> Value {
-    experiment.repetitions.progress_checks += 1;
-    Value::text(&experiment.repetitions.progress_checks.to_string())
+    Operation::Put { key: experiment.settings().probe_key(client), value: experiment.system_mut().next_probe_value() }
 }
 
 /// An operation of [`probe_clients`] that did not get the right response.
@@ -389,7 +391,9 @@ pub(super) struct FailedProbe {
 
 /// Returns whether a node is a client that can write.
 pub(super) fn can_probe(experiment: &Experiment, node: NodeName) -> bool {
-    node.kind == NodeKind::Client && experiment.cluster.runs_program(node) && experiment.offers(node, SystemPart::Put)
+    node.kind == NodeKind::Client
+        && experiment.cluster().runs_program(node)
+        && experiment.system().offers(node, SystemPart::Put)
 }
 
 /// Lets each client put a new value, and get it again. Returns the first operation whose answer is wrong, or missing at
@@ -399,15 +403,16 @@ pub(super) fn probe_clients(
     clients: &[NodeName],
     deadline: Time,
 ) -> Result<Option<FailedProbe>, RunError> {
-    let value = next_probe_value(experiment);
-    let keys: BTreeMap<_, _> = clients.iter().map(|client| (*client, experiment.settings.probe_key(*client))).collect();
+    let value = experiment.system_mut().next_probe_value();
+    let keys: BTreeMap<_, _> =
+        clients.iter().map(|client| (*client, experiment.settings().probe_key(*client))).collect();
     let key = |client: &NodeName| keys[client].clone();
     let put = |client: &NodeName| Operation::Put { key: key(client), value: value.clone() };
     let get = |client: &NodeName| Operation::Get { key: key(client) };
     for operation in [&put as &dyn Fn(&NodeName) -> Operation, &get] {
         let mut tickets = Vec::new();
         for client in clients {
-            if !experiment.offers(*client, SystemPart::of(&operation(client))) {
+            if !experiment.system().offers(*client, SystemPart::of(&operation(client))) {
                 continue;
             }
             tickets.push((client, submit(experiment, *client, operation(client))?));
@@ -417,7 +422,7 @@ pub(super) fn probe_clients(
             if let Some(violation) = probe_violation(completion.as_ref(), &value, experiment.consistency()) {
                 let operation = operation(client).to_string();
                 let mut text = format!("`{operation}` from {client} {violation}");
-                if let Some(cause) = experiment.sessions.last_timeout_of(*client) {
+                if let Some(cause) = experiment.system().sessions().last_timeout_of(*client) {
                     text += &format!("; the last attempt: {cause}");
                 }
                 experiment.set_failed_client(*client);
@@ -439,13 +444,13 @@ fn await_probe(
     mut deadline: Time,
 ) -> Result<Option<Completion>, RunError> {
     let limit = progress_limit(experiment);
-    let begin = experiment.cluster.now();
-    let mut pauses = PollPauses::new();
+    let begin = experiment.cluster().now();
+    let mut pauses = PollPauses::default();
     loop {
-        let completion = await_answer_until(experiment, ticket, deadline)?;
+        let completion = experiment.client().await_answer_until(ticket, deadline)?;
         // A probe that has waited behind operations of the script gets its time after the last of them.
         if completion.is_none()
-            && let Some(evidence) = experiment.evidence.as_ref().filter(|_| experiment.workloads.running.is_none())
+            && let Some(evidence) = experiment.system().evidence().filter(|_| experiment.workloads().running.is_none())
             && let Some(last) = last_answer_to_script(experiment, evidence).filter(|last| *last > begin)
             && last + limit > deadline
         {
@@ -453,8 +458,8 @@ fn await_probe(
             continue;
         }
         let is_unknown = matches!(&completion, Some(Completion::Error(error)) if error.code == ErrorCode::TIMEOUT);
-        let now = experiment.cluster.now();
-        if !is_unknown || !experiment.cluster.capabilities(client).network || now >= deadline {
+        let now = experiment.cluster().now();
+        if !is_unknown || !experiment.cluster().capabilities(client).network || now >= deadline {
             return Ok(completion);
         }
         wait(experiment, pauses.next(now, deadline))?;
@@ -504,11 +509,11 @@ pub(super) struct Reach {
 impl Reach {
     /// Returns all replicas, whatever their links do.
     pub fn whole(experiment: &Experiment) -> Self {
-        Self { servers: experiment.replicas(), obstacle: None, faults: ActiveFaults::default() }
+        Self { servers: experiment.system().replicas(), obstacle: None, faults: ActiveFaults::default() }
     }
 
     pub fn now(experiment: &Experiment) -> Self {
-        let cluster = &experiment.cluster;
+        let cluster = experiment.cluster();
         let fault_of = |server: NodeName| {
             if !cluster.is_running(server) || !cluster.runs_program(server) {
                 Some(experiment.render(Excuse::NotRunning(server)))
@@ -521,12 +526,17 @@ impl Reach {
             }
         };
         let faults = experiment.active_faults();
-        let mut servers = experiment.replicas();
+        let mut servers = experiment.system().replicas();
         // Servers of other services may be what the replicas keep their data in.
-        let obstacle = experiment.servers().into_iter().find_map(fault_of);
+        let obstacle = experiment.system().servers().into_iter().find_map(fault_of);
         let obstacle = obstacle.or_else(|| Some(experiment.render(faults.separation_of_servers()?)));
         servers.retain(|server| fault_of(*server).is_none());
         Self { servers, obstacle, faults }
+    }
+
+    /// Returns whether a fault may lose or hold a message between two nodes.
+    pub fn separates(&self, one: NodeName, other: NodeName) -> bool {
+        self.faults.separates(one, other)
     }
 
     /// Returns whether the writes that `other` has acknowledged can reach a server.
@@ -538,9 +548,9 @@ impl Reach {
 /// Ends all faults, when nothing of the script follows. Returns whether a fault had kept servers away or apart.
 pub(super) fn recover_for_good(experiment: &mut Experiment) -> Result<bool, RunError> {
     // What the script has begun must end under the script's faults.
-    await_pending_operations(experiment)?;
-    while let Some(due) = experiment.intercepts.next_due() {
-        wait(experiment, due.max(experiment.cluster.now()) - experiment.cluster.now())?;
+    experiment.client().await_pending_operations()?;
+    while let Some(due) = experiment.intercepts().next_due() {
+        wait(experiment, due.max(experiment.cluster().now()) - experiment.cluster().now())?;
     }
     // The work of a check must not count as the event that the script has waited for.
     let unused = experiment.take_unused_conditions();
@@ -549,7 +559,7 @@ pub(super) fn recover_for_good(experiment: &mut Experiment) -> Result<bool, RunE
     if had_obstacle || !experiment.active_faults().links.is_empty() {
         experiment.begin_stage("end all faults")?;
         clear_faults(experiment)?;
-        experiment.cluster.reset_pace();
+        experiment.cluster_mut().reset_pace();
     }
     Ok(had_obstacle)
 }
@@ -557,34 +567,34 @@ pub(super) fn recover_for_good(experiment: &mut Experiment) -> Result<bool, RunE
 /// Heals the links and disks, cancels crashes, restarts dead servers and resumes paused ones. Delays, rates and
 /// clocks stay as they are.
 fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
-    experiment.cluster.heal()?;
-    experiment.cluster.call_off_crashes();
+    experiment.cluster_mut().heal()?;
+    experiment.cluster_mut().call_off_crashes();
     restore_connections(experiment)?;
     let line = experiment.current_line();
-    for server in experiment.servers() {
-        if experiment.cluster.has_disk_fault(server) {
-            experiment.cluster.set_disk_fault(server, DiskFault::Heal, line)?;
+    for server in experiment.system().servers() {
+        if experiment.cluster().has_disk_fault(server) {
+            experiment.cluster_mut().set_disk_fault(server, DiskFault::Heal, line)?;
         }
-        if experiment.cluster.is_paused(server) {
-            experiment.cluster.probe_node(server, ProbePurpose::Comparison);
-            let unused = experiment.cluster.resume(server)?;
+        if experiment.cluster().is_paused(server) {
+            experiment.cluster_mut().probe_node(server, ProbePurpose::Comparison);
+            let unused = experiment.cluster_mut().resume(server)?;
             experiment.warn_of_unused(unused)?;
         }
-        if !experiment.cluster.runs_program(server) {
+        if !experiment.cluster().runs_program(server) {
             experiment.restart(server)?;
         }
     }
-    experiment.sessions.note_fault();
+    experiment.system_mut().sessions_mut().note_fault();
     await_readiness(experiment, None)?;
     await_consoles(experiment)?;
     type_start_lines(experiment)?;
     // Under gossip a client loses its server when the server dies, and does not get it back when the server restarts.
-    let servers = experiment.replicas();
-    let mut clients = experiment.cluster.node_names();
+    let servers = experiment.system().replicas();
+    let mut clients = experiment.cluster().node_names();
     clients.retain(|node| node.kind == NodeKind::Client);
     for (client, server) in clients.into_iter().zip(servers.iter().cycle()) {
-        if experiment.servers_of(client).is_empty() {
-            experiment.join(client, *server)?;
+        if experiment.system().servers_of(client).is_empty() {
+            experiment.system_mut().join(client, *server)?;
         }
     }
     settle(experiment)

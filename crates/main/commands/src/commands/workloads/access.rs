@@ -25,16 +25,16 @@ pub(super) struct WorkloadRoute {
 impl WorkloadRoute {
     pub fn new(experiment: &Experiment, needs: NodeNeeds, targets: Option<Vec<NodeName>>) -> Self {
         let NodeNeeds { requests, client_adapters: at_clients, .. } = needs;
-        let access_of = |node: &NodeName| experiment.cluster.spec_of(*node)?.access.as_ref();
+        let access_of = |node: &NodeName| experiment.cluster().spec_of(*node)?.access.as_ref();
         let has_adapter = |node: &NodeName| matches!(access_of(node), Some(Access::Adapter(_)));
         // If only client nodes have an adapter, it is meant for all servers.
-        let is_for_all = at_clients && !experiment.servers.iter().any(has_adapter);
+        let is_for_all = at_clients && !experiment.system().joined_servers().iter().any(has_adapter);
         let request_kinds = if is_for_all { RequestKinds::Nothing } else { requests };
         let servers = addressed_servers(experiment, request_kinds, at_clients, targets.as_deref());
         let has_adapters = at_clients || servers.iter().any(has_adapter);
         // The commands `read` and `write` cannot express compare-and-set.
         let has_commands = !at_clients && servers.iter().any(|it| matches!(access_of(it), Some(Access::Commands(_))));
-        let lacks_cas = |server: &NodeName| experiment.cluster.spec_of(*server).is_some_and(|spec| spec.lacks_cas);
+        let lacks_cas = |server: &NodeName| experiment.cluster().spec_of(*server).is_some_and(|spec| spec.lacks_cas);
         let has_cas = !has_commands && !servers.iter().any(lacks_cas);
         // The clients of another service have that service's adapter.
         let fits = |client: &NodeName| {
@@ -42,8 +42,8 @@ impl WorkloadRoute {
         };
         let mut client_nodes = Vec::new();
         if at_clients {
-            client_nodes.extend(&experiment.settings.clients);
-            client_nodes.retain(|node| has_adapter(node) && fits(node) && experiment.cluster.is_alive(*node));
+            client_nodes.extend(&experiment.settings().clients);
+            client_nodes.retain(|node| has_adapter(node) && fits(node) && experiment.cluster().is_alive(*node));
         }
         Self { targets, request_kinds, servers, client_nodes, has_adapters, has_cas }
     }
@@ -61,17 +61,17 @@ pub(super) fn addressed_servers(
     at_clients: bool,
     targets: Option<&[NodeName]>,
 ) -> Vec<NodeName> {
-    let mut servers = experiment.servers_taking(kinds);
+    let mut servers = experiment.system().servers_taking(kinds);
     if let Some(targets) = targets {
         servers.retain(|server| targets.contains(server));
     }
     if at_clients {
-        servers.retain(|server| experiment.cluster.capabilities(*server).network);
+        servers.retain(|server| experiment.cluster().capabilities(*server).network);
     }
     servers
 }
 
 /// Returns whether a server of the workload has changed to a program that its requests do not reach.
 pub(super) fn has_lost_access(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> bool {
-    run.client_nodes.is_empty() && !experiment.takes(server, run.request_kinds)
+    run.client_nodes.is_empty() && !experiment.system().takes(server, run.request_kinds)
 }

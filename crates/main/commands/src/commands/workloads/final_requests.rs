@@ -4,11 +4,11 @@
 
 use splitbrain_checker::workload::is_conclusive;
 use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_system::{ReadBack, Readers, Retries};
 
 use crate::commands::workloads::access::{addressed_servers, has_lost_access};
 use crate::execution::{advance, wait};
-use crate::state::{Experiment, ReadBack, Retries, WorkloadClient, WorkloadRun};
-use crate::system::{self, Readers};
+use crate::state::{Experiment, WorkloadClient, WorkloadRun};
 use splitbrain_orchestrator::RunError;
 
 /// The time in which the cluster can recover before the final requests.
@@ -20,8 +20,8 @@ const READERS: usize = 4;
 
 /// Completes the running workload. Returns it, with the number of messages between servers that its metrics count.
 pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u64), RunError> {
-    let now = experiment.cluster.now();
-    let run = experiment.workloads.running.as_mut().expect("the caller has checked it");
+    let now = experiment.cluster().now();
+    let run = experiment.workloads_mut().running.as_mut().expect("the caller has checked it");
     run.end_load(now);
     // Servers that have just passed a probe have recovered, but may not have converged.
     let has_recovered = run.served_at == Some(now) && !run.workload.measures_the_end();
@@ -29,11 +29,12 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
     let remaining = run.until - now;
     wait(experiment, remaining)?;
     await_answers(experiment)?;
-    let messages_before = experiment.cluster.server_messages();
+    let messages_before = experiment.cluster().server_messages();
     make_final_requests(experiment, recovery)?;
     read_back(experiment, recovery)?;
-    let run = experiment.workloads.running.take().expect("nothing else ends it");
-    let messages = if run.workload.measures_the_end() { experiment.cluster.server_messages() } else { messages_before };
+    let run = experiment.workloads_mut().running.take().expect("nothing else ends it");
+    let messages =
+        if run.workload.measures_the_end() { experiment.cluster().server_messages() } else { messages_before };
     let messages = messages - run.earlier_messages;
     Ok((run, messages))
 }
@@ -41,14 +42,14 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
 /// Makes rounds of final requests, until the workload has no more.
 fn make_final_requests(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError> {
     for round in 0.. {
-        let first = experiment.workloads.running.as_ref().map_or(0, |run| run.operations.len());
+        let first = experiment.workloads().running.as_ref().map_or(0, |run| run.operations.len());
         if !send_final_round(experiment, round, recovery)? {
             break;
         }
         await_answers(experiment)?;
         for _ in 0..ADAPTER_RETRIES {
-            let run = experiment.workloads.running.as_mut().expect("nothing else ends it");
-            if !run.repeat_failed(&mut experiment.cluster, first)? {
+            let (run, cluster) = experiment.workload_and_cluster().expect("nothing else ends it");
+            if !run.repeat_failed(cluster, first)? {
                 break;
             }
             await_answers(experiment)?;
@@ -59,7 +60,7 @@ fn make_final_requests(experiment: &mut Experiment, recovery: Span) -> Result<()
 
 /// Lets time pass until no client of the workload waits for an answer. This ends, because every request has a timeout.
 fn await_answers(experiment: &mut Experiment) -> Result<(), RunError> {
-    while experiment.workloads.running.as_ref().is_some_and(WorkloadRun::is_waiting) {
+    while experiment.workloads().running.as_ref().is_some_and(WorkloadRun::is_waiting) {
         advance(experiment, Time(u64::MAX))?;
     }
     Ok(())
@@ -67,9 +68,8 @@ fn await_answers(experiment: &mut Experiment) -> Result<(), RunError> {
 
 /// Lets each client make its final request of this round. Returns whether any client made one.
 fn send_final_round(experiment: &mut Experiment, round: u32, recovery: Span) -> Result<bool, RunError> {
-    let Some(run) = &mut experiment.workloads.running else { return Ok(false) };
+    let Some((run, cluster)) = experiment.workload_and_cluster() else { return Ok(false) };
     // A server that did not answer in the last round would cost a timeout in each.
-    let cluster = &experiment.cluster;
     let may_answer = |client: &WorkloadClient| cluster.is_running(client.server) && (round == 0 || client.is_answered);
     let mut requests = Vec::new();
     for (index, client) in run.clients.iter().enumerate() {
@@ -85,27 +85,27 @@ fn send_final_round(experiment: &mut Experiment, round: u32, recovery: Span) -> 
     if round == 0 {
         wait(experiment, recovery)?;
     }
-    let run = experiment.workloads.running.as_mut().expect("nothing has ended it");
+    let (run, cluster) = experiment.workload_and_cluster().expect("nothing has ended it");
     for (client, request) in requests {
-        run.ask(&mut experiment.cluster, client, request, true)?;
+        run.ask(cluster, client, request, true)?;
     }
     Ok(true)
 }
 
 /// Makes the reads that every running server of the workload must answer, as [`ReadBack`] plans them.
 fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError> {
-    let Some(run) = &experiment.workloads.running else { return Ok(()) };
+    let Some(run) = &experiment.workloads().running else { return Ok(()) };
     let requests = run.workload.reads_back(&run.operations);
     if requests.is_empty() {
         return Ok(());
     }
     wait(experiment, recovery)?;
-    let run = experiment.workloads.running.as_ref().expect("it still runs");
+    let run = experiment.workloads().running.as_ref().expect("it still runs");
     let servers = servers_to_read(experiment, run);
     let retries = if run.workload.waits_for_every_server() { Retries::AtEveryServer } else { Retries::UntilOneAnswers };
-    let plan = ReadBack::new(&servers, requests.len(), retries, experiment.cluster.now());
+    let plan = ReadBack::new(&servers, requests.len(), retries, experiment.cluster().now());
     let routes = add_readers(experiment, &servers);
-    system::read_back(experiment, plan, &routes, &mut WorkloadReaders { requests, open: vec![0; routes.len()] })
+    experiment.client().read_back(plan, &routes, &mut WorkloadReaders { requests, open: vec![0; routes.len()] })
 }
 
 /// The clients of the running workload, while they read back.
@@ -116,15 +116,15 @@ struct WorkloadReaders {
     open: Vec<usize>,
 }
 
-impl Readers for WorkloadReaders {
+impl Readers<Experiment> for WorkloadReaders {
     fn begin(&mut self, experiment: &mut Experiment, reader: usize, _: NodeName, key: usize) -> Result<(), RunError> {
-        let run = experiment.workloads.running.as_mut().expect("it still runs");
-        self.open[reader] = run.read_back(&mut experiment.cluster, reader, self.requests[key].clone())?;
+        let (run, cluster) = experiment.workload_and_cluster().expect("it still runs");
+        self.open[reader] = run.read_back(cluster, reader, self.requests[key].clone())?;
         Ok(())
     }
 
     fn take_end(&mut self, experiment: &mut Experiment, reader: usize) -> Option<bool> {
-        let read = &experiment.workloads.running.as_ref().expect("it still runs").operations[self.open[reader]];
+        let read = &experiment.workloads().running.as_ref().expect("it still runs").operations[self.open[reader]];
         read.ended.map(|_| is_conclusive(read))
     }
 
@@ -146,18 +146,19 @@ fn servers_to_read(experiment: &Experiment, run: &WorkloadRun) -> Vec<NodeName> 
     }
     servers.sort_unstable();
     servers.dedup();
-    servers.retain(|server| experiment.cluster.is_running(*server));
+    servers.retain(|server| experiment.cluster().is_running(*server));
     servers
 }
 
 /// Gives each of these servers at least [`READERS`] clients, also one that has joined during the workload. Returns the
 /// server of each client.
 fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> Vec<Vec<NodeName>> {
-    let clients = &mut experiment.workloads.running.as_mut().expect("it still runs").clients;
+    let reserved = experiment.settings().clients.clone();
+    let (WorkloadRun { clients, .. }, cluster) = experiment.workload_and_cluster().expect("it still runs");
     for &server in servers {
         let existing = clients.iter().filter(|client| client.server == server).count();
         for _ in existing..READERS {
-            clients.push(WorkloadClient::new(experiment.cluster.add_caller(&experiment.settings.clients), server));
+            clients.push(WorkloadClient::new(cluster.add_caller(&reserved), server));
         }
     }
     // A client that gets nothing to read must not vouch for a server that has stopped responding.

@@ -11,12 +11,13 @@ use splitbrain_core::base::{NodeName, beginning, counted, limits};
 use splitbrain_core::finding::{Code, Finding, GapKind, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_system::Evidence;
 
 use crate::commands::workloads::access::has_lost_access;
 use crate::judge::{
     CheckOutcome, CheckScope, CheckViolation, Excuse, FailedAttempts, LinkFilter, RenderedViolation, UndecidedCause,
 };
-use crate::state::{Evidence, Experiment, FinishedWorkload, WorkloadRun};
+use crate::state::{Experiment, FinishedWorkload, WorkloadRun};
 use splitbrain_orchestrator::RunError;
 
 /// What to do about a workload that had too little to check.
@@ -36,7 +37,7 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
     if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
         report.unknown.push(NO_ACKNOWLEDGED_WRITE.to_owned());
-        experiment.judge.note_unacknowledged_workload();
+        experiment.judge_mut().note_unacknowledged_workload();
     }
     if report.unknown.is_empty() && has_only_failed_reads(&run.operations) {
         report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
@@ -46,14 +47,14 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     }
     let responses = count_responses(&run.operations);
     print_report(experiment, &run, &report, messages)?;
-    experiment.workloads.other_calls.append(&mut run.operations);
+    experiment.workloads_mut().other_calls.append(&mut run.operations);
     if !report.problems.is_empty() {
         return experiment.conclude(name, describe_problems(name, report.problems));
     }
     if !report.unknown.is_empty() {
         return conclude_undecided(experiment, name, report.unknown, is_inconclusive);
     }
-    experiment.judge.note_pass(name);
+    experiment.judge_mut().note_pass(name);
     let held = CheckOutcome::held_for(responses, "response");
     experiment.conclude(name, if writes == WriteEvidence::Acknowledged { held } else { held.insufficient() })?;
     for gap in gaps {
@@ -66,26 +67,28 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
 /// answer may have taken effect or not.
 pub fn check_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     let others = calls_of_others(experiment);
-    let Some(run) = &mut experiment.workloads.running else { return Ok(()) };
+    let services = experiment.settings().services.clone();
+    let Some(run) = &mut experiment.workloads_mut().running else { return Ok(()) };
     // Such a workload can be checked only with its final reads.
     if run.workload.measures_the_end() {
         return Ok(());
     }
     run.workload.note_others(&others);
     let name = run.kind.name;
-    let problems = experiment.settings.services.describe(|| run.workload.check(&run.operations).problems);
+    let problems = services.describe(|| run.workload.check(&run.operations).problems);
     if !problems.is_empty() {
         return experiment.conclude(name, describe_problems(name, problems));
     }
-    if run.operations.iter().any(|call| call.succeeded().is_some()) {
-        experiment.judge.note_pass(name);
-    }
+    let has_success = run.operations.iter().any(|call| call.succeeded().is_some());
     // The check holds only with the evidence that the end of the workload would require.
-    if WriteEvidence::of(&*run.workload, &run.operations, &others) == WriteEvidence::Acknowledged
+    let has_evidence = WriteEvidence::of(&*run.workload, &run.operations, &others) == WriteEvidence::Acknowledged
         && what_never_succeeded(&run.operations).is_empty()
-        && !has_only_failed_reads(&run.operations)
-    {
-        let responses = count_responses(&run.operations);
+        && !has_only_failed_reads(&run.operations);
+    let responses = count_responses(&run.operations);
+    if has_success {
+        experiment.judge_mut().note_pass(name);
+    }
+    if has_evidence {
         experiment.conclude(name, CheckOutcome::held_for(responses, "response"))?;
     }
     Ok(())
@@ -93,7 +96,7 @@ pub fn check_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
 
 /// Checks the responses by the rules of the workload.
 fn check_responses(experiment: &Experiment, run: &WorkloadRun) -> WorkloadReport {
-    let mut report = experiment.settings.services.describe(|| run.workload.check(&run.operations));
+    let mut report = experiment.settings().services.describe(|| run.workload.check(&run.operations));
     // The first wrong responses were reported when they arrived.
     if run.wrong_count > 0 {
         let text = format!("{} invalid; the first is reported above", counted_answers(run.wrong_count));
@@ -118,7 +121,7 @@ fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut Workl
     if !report.problems.is_empty() {
         return Vec::new();
     }
-    let services = &experiment.settings.services;
+    let services = &experiment.settings().services;
     let excuse_of = |server| server_excuse(experiment, run, server).or_else(|| adapter_excuse(experiment, run));
     let is_unproven = is_silence_unproven(experiment, run);
     let is_excused = |server: &NodeName| is_unproven || excuse_of(*server).is_some();
@@ -133,7 +136,7 @@ fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut Workl
     let (excused, silent): (Vec<_>, Vec<_>) = run.silent_servers().into_iter().partition(is_excused);
     report.problems.extend(silent.into_iter().map(|server| unexcused_silence(experiment, run, server)));
     // Nobody expects a response from a dead or paused server.
-    let running = excused.into_iter().filter(|server| experiment.cluster.is_running(*server));
+    let running = excused.into_iter().filter(|server| experiment.cluster().is_running(*server));
     running.map(|server| services.describe(|| excused_silence(server, excuse_of(server)))).collect()
 }
 
@@ -143,7 +146,7 @@ fn server_excuse(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -
     let mut links: Option<LinkFilter<'_>> = None;
     if !run.workload.is_answered_alone() {
         // A server may wait for any other one.
-        nodes.extend(&experiment.servers);
+        nodes.extend(experiment.system().joined_servers());
         links = Some(&|from, to| from.is_server() && to.is_server());
     }
     experiment.find_excuse(CheckScope { nodes: &nodes, links, since: run.until, attempts: FailedAttempts::One })
@@ -163,7 +166,7 @@ fn unexcused_silence(experiment: &Experiment, run: &WorkloadRun, server: NodeNam
 
 /// Adds what may explain why a workload is invalid or undecided.
 fn add_possible_causes(experiment: &Experiment, run: &WorkloadRun, report: &mut WorkloadReport) {
-    let adapter_failure = || experiment.settings.services.describe(|| last_adapter_failure(run));
+    let adapter_failure = || experiment.settings().services.describe(|| last_adapter_failure(run));
     if !report.problems.is_empty() {
         report.problems.extend(remaining_faults(experiment, run).into_iter().map(Problem::from));
         if let Some(failure) = adapter_failure() {
@@ -186,7 +189,7 @@ fn remaining_faults(experiment: &Experiment, run: &WorkloadRun) -> Vec<String> {
         causes.push("faults were still active when the workload ended; clear them earlier, then `wait`".to_owned());
     }
     if !run.workload.is_answered_alone() {
-        servers = experiment.servers.iter().copied().collect();
+        servers = experiment.system().joined_servers().iter().copied().collect();
     }
     if let Some(server) = experiment.active_faults().damaged_disk(&servers) {
         causes.push(experiment.render(format_args!("the script destroyed data on the disk of {server}")));
@@ -228,7 +231,7 @@ fn print_report(
     for (name, figure) in &figures {
         experiment.print(&format!("  {name:<20} {figure}"))?;
     }
-    experiment.workloads.finished = Some(FinishedWorkload { name, figures });
+    experiment.workloads_mut().finished = Some(FinishedWorkload { name, figures });
     for warning in &report.warnings {
         experiment.warn(warning)?;
     }
@@ -271,8 +274,8 @@ fn excused_silence(server: NodeName, excuse: Option<Excuse>) -> Finding {
 
 /// Returns the calls that are not those of the running workload.
 fn calls_of_others(experiment: &Experiment) -> Vec<Call> {
-    let mut others = experiment.evidence.as_ref().map(Evidence::operations_of_joined_clients).unwrap_or_default();
-    others.extend_from_slice(&experiment.workloads.other_calls);
+    let mut others = experiment.system().evidence().map(Evidence::operations_of_joined_clients).unwrap_or_default();
+    others.extend_from_slice(&experiment.workloads().other_calls);
     others
 }
 

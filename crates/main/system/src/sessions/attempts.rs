@@ -9,9 +9,9 @@ use splitbrain_core::wire::Request;
 use splitbrain_orchestrator::{PartSource, RelayNews, RunError, SystemPart};
 use splitbrain_protocols::Consistency;
 
-use crate::state::Experiment;
-use crate::state::sessions::Session;
-use crate::state::sessions::outcomes::AttemptEnd;
+use crate::sessions::Session;
+use crate::sessions::outcomes::AttemptEnd;
+use crate::system::System;
 
 /// The time after which a lost response is sent again. It is the shortest retransmission timeout of TCP on Linux.
 const RETRANSMISSION: Span = Span::milliseconds(200);
@@ -60,7 +60,7 @@ impl Attempt {
     }
 }
 
-impl Experiment {
+impl System {
     /// Sends the operation of a session to a node, or the read before it.
     pub(super) fn begin_attempt(
         &mut self,

@@ -15,7 +15,9 @@ use splitbrain_orchestrator::{
     CommandKind, CommandResult, LiveOutput, NodeCommand, OutputTail, RunError, SimulatedCluster,
 };
 
-use crate::placeholders::ROUND_PLACEHOLDER;
+/// Stands for the number of the fault period in a command at a node. No other language is likely to have this text, so
+/// it changes no script that is older than it.
+pub const ROUND_PLACEHOLDER: &str = "{nemesis.round}";
 
 /// Identifies a command that was started at a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +30,7 @@ pub struct StartedCommands {
     pub source: (usize, String),
     /// The command as the script has it.
     pub command: String,
+    /// The command at each node.
     pub tickets: Vec<(NodeName, CommandTicket)>,
     /// Whether the line is in a fault period, where commands are load and not checks.
     pub is_load: bool,
@@ -47,6 +50,7 @@ pub enum CommandEnd {
 /// What a command that has ended has written, and how it has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndedCommand {
+    /// How it has ended.
     pub end: CommandEnd,
     /// Its standard output, with its standard error unless that is apart.
     pub output: String,
@@ -54,6 +58,7 @@ pub struct EndedCommand {
     pub errors: String,
     /// Whether `output` lacks its end.
     pub is_truncated: bool,
+    /// The end of all its output.
     pub tail: OutputTail,
     /// Whether it may fail, because a server was down after a crash at a call while it ran.
     pub has_met_early_crash: bool,
@@ -62,7 +67,8 @@ pub struct EndedCommand {
 }
 
 impl EndedCommand {
-    /// Returns whether the launcher, a shell or an interpreter could not load the program, so that its failure says nothing.
+    /// Returns whether the launcher, a shell or an interpreter could not load the program, so that its failure says
+    /// nothing.
     pub fn was_not_found(&self) -> bool {
         const NOT_FOUND_BY_SHELL: i32 = 127;
         const NOT_EXECUTABLE: i32 = 126;
@@ -86,6 +92,7 @@ pub fn cached_test_gap(output: &str) -> Option<Finding> {
 pub struct CommandSpec<'a> {
     /// The program and its arguments, in which placeholders such as `{name}` stand for properties of the node.
     pub words: &'a [String],
+    /// What the command is for.
     pub kind: CommandKind,
     /// How long it may take.
     pub limit: Span,
@@ -124,7 +131,7 @@ struct RunningCommand {
 
 impl NodeCommands {
     /// Starts a command at a live node. Returns `None` if the node has no network of its own.
-    pub fn start(
+    pub(crate) fn start(
         &mut self,
         cluster: &mut SimulatedCluster,
         node: NodeName,
@@ -191,7 +198,7 @@ impl NodeCommands {
     }
 
     /// Kills a command, and discards its result.
-    pub fn abort(&mut self, cluster: &mut SimulatedCluster, ticket: CommandTicket) -> Result<(), RunError> {
+    pub(crate) fn abort(&mut self, cluster: &mut SimulatedCluster, ticket: CommandTicket) -> Result<(), RunError> {
         if let Some(running) = self.running.get_mut(&ticket) {
             running.deadline = cluster.present();
         }
@@ -201,7 +208,7 @@ impl NodeCommands {
     }
 
     /// Notes which commands have ended, and ends those that take too long. Returns whether there were any.
-    pub fn update(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
+    pub(crate) fn update(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
         let mut ends = Vec::new();
         for (&ticket, running) in &mut self.running {
             running.has_met_early_crash |= cluster.has_crashed_early();
@@ -257,6 +264,7 @@ impl NodeCommands {
         self.ended.contains_key(&ticket)
     }
 
+    /// Returns whether a command has timed out, and its result was not taken.
     pub fn has_timed_out(&self, ticket: CommandTicket) -> bool {
         self.ended.get(&ticket).is_some_and(|(_, ended)| matches!(ended.end, CommandEnd::TimedOut(_)))
     }

@@ -9,6 +9,7 @@ use splitbrain_protocols::Consistency;
 /// is joined to one, which it asks first, and may use every member to which its connection is not broken.
 #[derive(Debug, Default)]
 pub struct ClientLinks {
+    /// The servers that each client is joined to.
     pub joined: BTreeMap<NodeName, BTreeSet<NodeName>>,
     /// The server that each client had last, or was last meant to join.
     pub last_servers: BTreeMap<NodeName, NodeName>,

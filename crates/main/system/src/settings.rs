@@ -28,9 +28,11 @@ pub struct Settings {
     pub date_line: Option<usize>,
     /// The protocol of the command line.
     chosen_protocol: Option<&'static Protocol>,
+    /// What servers run that start from now on.
     pub server_program: ServerProgram,
     /// The protocols that the script is for. Servers run the first one, unless `run` chose a program.
     pub protocols: Vec<&'static Protocol>,
+    /// The options of the built-in protocols.
     pub protocol_options: ProtocolOptions,
     /// The command of `role`, for programs that use TCP or UDP. It exits with 0 at the server that leads.
     pub leader_command: Option<Vec<String>>,
@@ -100,6 +102,7 @@ impl Settings {
         Value::text(&format!("{}{client}", self.probe_prefix()))
     }
 
+    /// Returns whether a key is one that a check writes.
     pub fn is_probe_key(&self, key: &Value) -> bool {
         let Value::Text(text) = key else { return false };
         text.starts_with(PROBE_WORD) && text.strip_prefix(&self.probe_prefix()).is_some_and(is_client_name)

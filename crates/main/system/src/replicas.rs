@@ -3,9 +3,9 @@
 use splitbrain_core::base::{NodeName, Span, SystemError, Time, limits};
 use splitbrain_orchestrator::{RequestKinds, RunError, SystemPart};
 
-use crate::state::Experiment;
+use crate::system::System;
 
-impl Experiment {
+impl System {
     /// Returns the last server, if servers have sockets. Checks compare the servers of its service.
     fn last_sampled_server(&self) -> Option<NodeName> {
         if self.settings.is_sampled() { self.servers.last().copied() } else { None }
@@ -48,7 +48,7 @@ impl Experiment {
         runs(server) && self.replicas().into_iter().filter(is_reached).count() >= self.majority()
     }
 
-    pub(super) fn are_of_one_service(&self, one: NodeName, other: NodeName) -> bool {
+    pub(crate) fn are_of_one_service(&self, one: NodeName, other: NodeName) -> bool {
         let service_of = |server| self.settings.services.of(server).map(|service| &service.name);
         service_of(one) == service_of(other)
     }

@@ -1,7 +1,8 @@
 //! Types operations at consoles, and picks their responses from the lines that programs print.
 //!
-//! A printed line answers the oldest open operation of its console that has a pattern for it. An operation that has timed
-//! out stays open, unless the option `within` ends it. Otherwise its late `success` would acknowledge a later write.
+//! A printed line answers the oldest open operation of its console that has a pattern for it. An operation that has
+//! timed out stays open, unless the option `within` ends it. Otherwise its late `success` would acknowledge a later
+//! write.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
 use splitbrain_orchestrator::{ConsoleLine, RunError, SimulatedCluster};
 use splitbrain_script::OutputPattern;
 
-use crate::state::sessions::outcomes::AttemptEnd;
+use crate::sessions::outcomes::AttemptEnd;
 
 /// The operations that were typed at each node.
 #[derive(Default)]

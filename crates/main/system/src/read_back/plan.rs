@@ -3,7 +3,7 @@
 //! Each server is asked for each key, and again after a failure, since it may still be recovering. A key is read at
 //! most `1 + RETRIES` times from a server, so the cost is linear in the keys.
 //!
-//! Deliberately missing: sending and waiting, which `system/reading.rs` does.
+//! Deliberately missing: sending and waiting, which `read_back.rs` does.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,9 +30,11 @@ pub struct ReadBack {
 /// Which failed reads are repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Retries {
+    /// All, so that each server has time to recover.
     AtEveryServer,
     /// A read that another server has answered is repeated only once.
     UntilOneAnswers,
+    /// No read is repeated.
     None,
 }
 

@@ -7,43 +7,43 @@ use splitbrain_orchestrator::RunError;
 use splitbrain_protocols::Consistency;
 
 use super::{Component, Stabilized, components};
+use crate::client::{SystemClient, Timekeeper};
 use crate::differences::{differing_blocks, differing_keys};
-use crate::execution::wait;
 use crate::inspection::{Inspected, first_lines, group_equal};
-use crate::state::Experiment;
-use crate::system::{PollPauses, States, WholeStates, read_chains, read_sorted_stores};
+use crate::states::{PollPauses, States, WholeStates};
 
-/// Lets time pass until the servers of each component show the same state, at most `limit`.
-pub fn await_equal_dumps(experiment: &mut Experiment, limit: Span) -> Result<Stabilized, RunError> {
-    let deadline = experiment.cluster.now() + limit;
-    let mut pauses = PollPauses::new();
-    loop {
-        let result = compare(experiment)?;
-        let now = experiment.cluster.now();
-        if result.difference.is_none() || now >= deadline {
-            return Ok(result);
-        }
-        wait(experiment, pauses.next(now, deadline))?;
-    }
-}
-
-fn compare(experiment: &mut Experiment) -> Result<Stabilized, RunError> {
-    let mut servers = experiment.replicas();
-    servers.retain(|server| experiment.cluster.runs_program(*server));
-    let mut components = components(&mut experiment.cluster, &servers, ProbePurpose::Comparison);
-    if experiment.consistency() == Consistency::Consensus {
-        let majority = experiment.majority();
-        components.retain(|component| component.servers.len() >= majority);
-        if components.is_empty() {
-            return Ok(Stabilized::new(components, Some(Disagreement::NoMajority)));
+impl<K: Timekeeper> SystemClient<'_, K> {
+    /// Lets time pass until the servers of each component show the same state, at most `limit`.
+    pub fn await_equal_dumps(&mut self, limit: Span) -> Result<Stabilized, RunError> {
+        let deadline = self.cluster.now() + limit;
+        let mut pauses = PollPauses::default();
+        loop {
+            let result = self.compare()?;
+            let now = self.cluster.now();
+            if result.difference.is_none() || now >= deadline {
+                return Ok(result);
+            }
+            self.timekeeper.wait(pauses.next(now, deadline))?;
         }
     }
-    let servers: Vec<_> = components.iter().flat_map(Component::servers).collect();
-    let dumps =
-        WholeStates { stores: read_sorted_stores(experiment, &servers)?, chains: read_chains(experiment, &servers)? };
-    let difference = experiment.settings.services.describe(|| find_disagreement(&dumps, &components));
-    let are_dumps_empty = difference.is_none() && has_no_entry(&dumps.stores) && has_no_entry(&dumps.chains);
-    Ok(Stabilized { components, difference, are_dumps_empty })
+
+    fn compare(&mut self) -> Result<Stabilized, RunError> {
+        let mut servers = self.replicas();
+        servers.retain(|server| self.cluster.runs_program(*server));
+        let mut components = components(&mut self.cluster, &servers, ProbePurpose::Comparison);
+        if self.consistency() == Consistency::Consensus {
+            let majority = self.majority();
+            components.retain(|component| component.servers.len() >= majority);
+            if components.is_empty() {
+                return Ok(Stabilized::new(components, Some(Disagreement::NoMajority)));
+            }
+        }
+        let servers: Vec<_> = components.iter().flat_map(Component::servers).collect();
+        let dumps = WholeStates { stores: self.read_sorted_stores(&servers)?, chains: self.read_chains(&servers)? };
+        let difference = self.settings.services.describe(|| find_disagreement(&dumps, &components));
+        let are_dumps_empty = difference.is_none() && has_no_entry(&dumps.stores) && has_no_entry(&dumps.chains);
+        Ok(Stabilized { components, difference, are_dumps_empty })
+    }
 }
 
 fn find_disagreement(dumps: &WholeStates, components: &[Component]) -> Option<Disagreement> {

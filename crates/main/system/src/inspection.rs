@@ -1,19 +1,21 @@
-//! Reads the state of servers without changing it, and describes it.
+//! The result of reading the state of a server, and ways to describe it.
 
 use splitbrain_core::base::{NodeName, counted, limits};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::store::Value;
 
-use crate::state::Experiment;
-use splitbrain_orchestrator::{Quoted, RunError, ShownBlock, SimulatedCluster};
+use splitbrain_orchestrator::{Quoted, ShownBlock};
 
 /// A part of a server's state, or the reason why it cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Inspected<T> {
+    /// The part.
     Shown(T),
     /// The server does not show this part.
     NotShown,
+    /// The server is paused.
     Paused,
+    /// The server is dead.
     Dead,
     /// A server with sockets was asked, and did not show the part. The text says why.
     Failed(String),
@@ -51,33 +53,6 @@ impl<T> Inspected<T> {
 /// The keys of a store in canonical form, in ascending order, with their values. A user's own server may show a key
 /// twice.
 pub type StoreEntries = Vec<(String, Value)>;
-
-/// Reads a part of a server's state. If the server is paused, notes that the pause had an effect: otherwise the user
-/// would be warned that it had none.
-pub fn inspect<T>(
-    experiment: &mut Experiment,
-    server: NodeName,
-    part: impl FnOnce(&mut SimulatedCluster, NodeName) -> Result<Option<T>, RunError>,
-) -> Result<Inspected<T>, RunError> {
-    let cluster = &mut experiment.cluster;
-    if !cluster.is_alive(server) {
-        return Ok(Inspected::Dead);
-    }
-    if cluster.is_paused(server) {
-        cluster.note_pause_effect(server);
-        return Ok(Inspected::Paused);
-    }
-    Ok(part(cluster, server)?.map_or(Inspected::NotShown, Inspected::Shown))
-}
-
-/// Reads a part of the state of each of these servers.
-pub fn inspect_all<T>(
-    experiment: &mut Experiment,
-    servers: &[NodeName],
-    part: impl Fn(&mut SimulatedCluster, NodeName) -> Result<Option<T>, RunError>,
-) -> Result<Vec<(NodeName, Inspected<T>)>, RunError> {
-    servers.iter().map(|&server| Ok((server, inspect(experiment, server, &part)?))).collect()
-}
 
 /// Groups servers with equal state. The groups are in the order of their first servers.
 pub fn group_equal<T: PartialEq>(holdings: Vec<(NodeName, T)>) -> Vec<(Vec<NodeName>, T)> {

@@ -13,20 +13,24 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use splitbrain_core::base::NodeName;
 use splitbrain_orchestrator::{ServerProgram, SystemPart};
 
-use crate::state::Experiment;
+use crate::system::System;
 
 /// How many of the latest writes are searched for in a dump. The search takes their number times the size of the dump.
 const MAX_SEARCHED_WRITES: usize = 64;
 
 /// A way in which a server shows its state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum StateView {
+pub enum DumpKind {
+    /// Its keys and values.
     Store,
+    /// Its blocks.
     Chain,
+    /// The hash of its store that it reports after each step.
     Digest,
 }
 
-impl StateView {
+impl DumpKind {
+    /// Returns the name in messages.
     pub fn word(self) -> &'static str {
         match self {
             Self::Store => "store",
@@ -39,30 +43,30 @@ impl StateView {
 /// A line that is void unless one of some views can show writes.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct Doubt {
+    /// Its number in the script.
     pub line: usize,
+    /// Whether it begins with `may`.
     pub is_optional: bool,
-    pub views: Vec<StateView>,
+    /// The views of which one is enough.
+    pub views: Vec<DumpKind>,
 }
 
 /// What a run has seen of the views.
 #[derive(Default)]
 pub struct DumpFacts {
     /// The views with the first fact, and those with the second.
-    naming: BTreeSet<StateView>,
-    changing: BTreeSet<StateView>,
+    naming: BTreeSet<DumpKind>,
+    changing: BTreeSet<DumpKind>,
     /// The views that have had an entry.
-    filled: BTreeSet<StateView>,
-    first_sightings: BTreeMap<(StateView, NodeName), Sighting>,
-    /// The number of commands and typed lines, which may have written what the history does not show.
-    other_writes: u64,
+    filled: BTreeSet<DumpKind>,
+    first_sightings: BTreeMap<(DumpKind, NodeName), Sighting>,
     doubts: BTreeSet<Doubt>,
     /// The parts that a console has shown without a pattern for their end, each with the first line that asked for it.
-    pub without_end: BTreeMap<SystemPart, usize>,
+    pub(crate) without_end: BTreeMap<SystemPart, usize>,
 }
 
 #[derive(Clone, Copy)]
 struct Sighting {
-    /// A number that grows with all work of clients and commands.
     activity: u64,
     fingerprint: u64,
 }
@@ -70,17 +74,15 @@ struct Sighting {
 impl DumpFacts {
     /// Returns whether a store has shown a key and a value as a client wrote them.
     pub fn store_names_writes(&self) -> bool {
-        self.naming.contains(&StateView::Store)
+        self.naming.contains(&DumpKind::Store)
     }
 
-    pub fn has_had_entry(&self, view: StateView) -> bool {
+    /// Returns whether any server has shown an entry in a view.
+    pub fn has_had_entry(&self, view: DumpKind) -> bool {
         self.filled.contains(&view)
     }
 
-    pub fn note_other_write(&mut self) {
-        self.other_writes += 1;
-    }
-
+    /// Remembers a line that has relied on views without proof.
     pub fn add_doubt(&mut self, doubt: Doubt) {
         self.doubts.insert(doubt);
     }
@@ -91,14 +93,14 @@ impl DumpFacts {
         doubts.into_iter().filter(|doubt| !doubt.views.iter().any(|view| self.is_proven(*view))).collect()
     }
 
-    fn is_proven(&self, view: StateView) -> bool {
+    fn is_proven(&self, view: DumpKind) -> bool {
         self.naming.contains(&view) || self.changing.contains(&view)
     }
 
-    fn note_sighting(&mut self, view: StateView, server: NodeName, history_position: u64, content: impl Hash) {
+    fn note_sighting(&mut self, view: DumpKind, server: NodeName, activity: u64, content: impl Hash) {
         let mut hasher = DefaultHasher::new();
         content.hash(&mut hasher);
-        let now = Sighting { activity: history_position + self.other_writes, fingerprint: hasher.finish() };
+        let now = Sighting { activity, fingerprint: hasher.finish() };
         let first = *self.first_sightings.entry((view, server)).or_insert(now);
         if first.activity != now.activity && first.fingerprint != now.fingerprint {
             self.changing.insert(view);
@@ -106,9 +108,9 @@ impl DumpFacts {
     }
 }
 
-impl Experiment {
+impl System {
     /// Returns whether one of these views is known to show writes.
-    pub fn trusts_any(&self, views: &[StateView]) -> bool {
+    pub fn trusts_any(&self, views: &[DumpKind]) -> bool {
         self.has_built_in_servers() || views.iter().any(|view| self.dumps.is_proven(*view))
     }
 
@@ -117,35 +119,41 @@ impl Experiment {
     }
 
     /// Returns the views by which `stabilize` compares the servers.
-    pub fn compared_views(&self) -> Vec<StateView> {
+    pub fn compared_views(&self) -> Vec<DumpKind> {
         let Some(spec) = self.settings.server_program.networked() else {
             let has_digest = self.servers.iter().any(|server| self.cluster.digest(*server).is_some());
-            return if has_digest && self.servers.len() > 1 { vec![StateView::Digest] } else { Vec::new() };
+            return if has_digest && self.servers.len() > 1 { vec![DumpKind::Digest] } else { Vec::new() };
         };
-        let parts = [(SystemPart::Store, StateView::Store), (SystemPart::Chain, StateView::Chain)];
+        let parts = [(SystemPart::Store, DumpKind::Store), (SystemPart::Chain, DumpKind::Chain)];
         parts.into_iter().filter(|(part, _)| spec.offers(*part)).map(|(_, view)| view).collect()
     }
 
+    /// Returns whether the history has a write that has succeeded.
     pub fn has_acknowledged_write(&self) -> bool {
         let Some(evidence) = &self.evidence else { return false };
         evidence.operations().iter().any(|call| call.written().is_some() && call.succeeded().is_some())
     }
 
+    /// Returns a number that grows with all work of clients and commands.
+    fn activity(&self) -> u64 {
+        self.other_writes + self.evidence.as_ref().map_or(0, |evidence| evidence.position())
+    }
+
     /// Records the digests that servers have reported.
     pub fn note_digests(&mut self) {
-        if self.trusts_any(&[StateView::Digest]) {
+        if self.trusts_any(&[DumpKind::Digest]) {
             return;
         }
-        let position = self.evidence.as_ref().map_or(0, |evidence| evidence.position());
+        let activity = self.activity();
         for &server in &self.servers {
             if let Some(digest) = self.cluster.digest(server) {
-                self.dumps.note_sighting(StateView::Digest, server, position, digest.0);
+                self.dumps.note_sighting(DumpKind::Digest, server, activity, digest.0);
             }
         }
     }
 
     /// Records what a server has shown. `entries` returns the text of each entry.
-    pub(super) fn note_dump(&mut self, view: StateView, server: NodeName, entries: impl FnOnce() -> Vec<String>) {
+    pub(crate) fn note_dump(&mut self, view: DumpKind, server: NodeName, entries: impl FnOnce() -> Vec<String>) {
         if self.has_built_in_servers() {
             self.dumps.naming.insert(view);
         }
@@ -158,8 +166,8 @@ impl Experiment {
         if !entries.is_empty() {
             self.dumps.filled.insert(view);
         }
-        let position = self.evidence.as_ref().map_or(0, |evidence| evidence.position());
-        self.dumps.note_sighting(view, server, position, &entries);
+        let activity = self.activity();
+        self.dumps.note_sighting(view, server, activity, &entries);
         let Some(evidence) = &self.evidence else { return };
         let operations = evidence.operations();
         let acknowledged = operations.iter().rev().filter(|call| call.succeeded().is_some());
@@ -208,9 +216,9 @@ mod tests {
             [(s1, 2, "b", true), (s1, 2, "a", false), (s1, 0, "b", false), (s2, 2, "b", false)]
         {
             let mut facts = DumpFacts::default();
-            facts.note_sighting(StateView::Chain, s1, 0, "a");
-            facts.note_sighting(StateView::Chain, server, position, content);
-            assert_eq!(facts.is_proven(StateView::Chain), is_proof, "{server} {position} {content}");
+            facts.note_sighting(DumpKind::Chain, s1, 0, "a");
+            facts.note_sighting(DumpKind::Chain, server, position, content);
+            assert_eq!(facts.is_proven(DumpKind::Chain), is_proof, "{server} {position} {content}");
         }
     }
 }

@@ -21,7 +21,9 @@ pub(super) enum Reply {
 /// What a server says about its role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SampledRole {
+    /// Its role.
     pub role: ServerRole,
+    /// Its term, if it says one.
     pub term: Option<u64>,
 }
 

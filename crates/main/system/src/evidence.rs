@@ -56,7 +56,7 @@ pub struct DeliveryCounts {
 
 impl Evidence {
     /// Adds the observers that collect the evidence of a run.
-    pub fn begin(cluster: &mut SimulatedCluster) -> Self {
+    pub(crate) fn begin(cluster: &mut SimulatedCluster) -> Self {
         let (writer, log) = History::in_memory();
         let notes = Rc::<RefCell<RunNotes>>::default();
         cluster.add_observer_for_attempt(Box::new(writer));
@@ -76,10 +76,11 @@ impl Evidence {
     }
 
     /// Notes that the call that begins in this event reads a write back.
-    pub fn note_read_back(&self, event: u64) {
+    pub(crate) fn note_read_back(&self, event: u64) {
         self.read_back.borrow_mut().insert(event);
     }
 
+    /// Returns all operations on keys, including those reads.
     pub fn operations_with_read_back(&self) -> Rc<[Call]> {
         let (last, calls) = &mut *self.on_keys.borrow_mut();
         let log = self.log.borrow();
@@ -201,8 +202,8 @@ impl RunNotes {
         of_node.insert(index, (kind.to_owned(), counts));
     }
 
-    /// Returns why the counts of messages are inconsistent, if they are. `in_transit` is the number of messages that are
-    /// in flight or held.
+    /// Returns why the counts of messages are inconsistent, if they are. `in_transit` is the number of messages that
+    /// are in flight or held.
     pub fn miscounted_messages(&self, in_transit: u64) -> Option<String> {
         let mut left = 0;
         for (to, kind, DeliveryCounts { sent, arrived, lost }) in self.counts() {

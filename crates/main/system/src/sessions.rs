@@ -23,7 +23,7 @@ use splitbrain_orchestrator::{OperationId, PartSource, RunError, SimulatedCluste
 use splitbrain_protocols::Consistency;
 
 use crate::inspection::quoted;
-use crate::state::Experiment;
+use crate::system::System;
 use attempts::Attempt;
 use dialogs::Dialogs;
 pub use dialogs::fill_in_pattern;
@@ -45,6 +45,8 @@ pub struct Sessions {
     served: BTreeSet<NodeName>,
     /// The server at which the next read of each client is made, outside of its session.
     directed_reads: BTreeMap<NodeName, NodeName>,
+    /// The clients whose writes have just ended with an error that leaves their result unknown.
+    indefinite_errors: Vec<NodeName>,
     /// The number of the last request of any client.
     requests: u64,
     dialogs: Dialogs,
@@ -81,7 +83,7 @@ impl Sessions {
     }
 
     /// Returns whether this is the first call for an incarnation of a node.
-    pub fn note_start(&mut self, node: NodeName, incarnation: Option<Incarnation>) -> bool {
+    pub(crate) fn note_start(&mut self, node: NodeName, incarnation: Option<Incarnation>) -> bool {
         self.greeted.insert(node, incarnation) != Some(incarnation)
     }
 
@@ -91,8 +93,12 @@ impl Sessions {
     }
 
     /// Sends the next operation of an idle client, which must be a read, to this server alone.
-    pub fn direct_next_read(&mut self, client: NodeName, server: NodeName) {
+    pub(crate) fn direct_next_read(&mut self, client: NodeName, server: NodeName) {
         self.directed_reads.insert(client, server);
+    }
+
+    pub(crate) fn take_indefinite_errors(&mut self) -> Vec<NodeName> {
+        std::mem::take(&mut self.indefinite_errors)
     }
 
     /// Makes a client turn to the server that it has joined.
@@ -124,7 +130,8 @@ impl Session {
         }
     }
 
-    /// Returns when the client gives up an attempt that begins `now` at one of so many nodes. A write is never given up.
+    /// Returns when the client gives up an attempt that begins `now` at one of so many nodes. A write is never given
+    /// up.
     fn attempt_deadline(&self, now: Time, limit: Span, nodes: usize) -> Option<Time> {
         let is_repeatable = self.is_read() || self.probe_until.is_some();
         let round = (self.failures / nodes).min(PATIENCE_DIVISOR as usize);
@@ -145,9 +152,9 @@ enum Progress {
     Ended(Completion),
 }
 
-impl Experiment {
+impl System {
     /// Lets clients with a network begin and continue their operations. Returns whether there was anything to do.
-    pub fn continue_sessions(&mut self) -> Result<bool, RunError> {
+    pub(crate) fn run_sessions(&mut self) -> Result<bool, RunError> {
         if self.sessions.open.is_empty() && !self.cluster.has_unassigned_operations() {
             return Ok(false);
         }
@@ -241,7 +248,7 @@ impl Experiment {
             AttemptEnd::Answered(completion) => return Progress::Ended(completion),
             AttemptEnd::Unknown(reason) if !is_probe && !session.is_read() => {
                 let text = self.render(format_args!("{node}: {reason}"));
-                self.explanations.edit_journal(|journal| journal.note_indefinite_error(session.client()));
+                self.sessions.indefinite_errors.push(session.client());
                 return Progress::Ended(session.error(ErrorCode::TIMEOUT, text));
             }
             AttemptEnd::Unknown(reason) | AttemptEnd::Refused(reason) => reason,
@@ -356,8 +363,8 @@ impl Experiment {
             && self.can_be_served(client, part)
     }
 
-    /// Returns whether a client reaches a server that reaches a majority. If not, no read would be served, and the write
-    /// must reach its server while that may still believe that it leads.
+    /// Returns whether a client reaches a server that reaches a majority. If not, no read would be served, and the
+    /// write must reach its server while that may still believe that it leads.
     fn can_be_served(&self, client: NodeName, part: SystemPart) -> bool {
         let mut servers = self.servers_to_ask(client, part).into_iter();
         servers.any(|server| self.cluster.is_link_open(client, server) && self.reaches_majority(server))
