@@ -82,6 +82,8 @@ fn faults_end_only_in_the_last_line() {
     let lines = format!("{lines}; expect not alive s2");
     assert_says(&run_with("eventual", "", &lines), 0, "only at s1, as far as they could get there, because s2 is not");
     assert_says(&run_with("eventual", "exit 0", &lines), 5, "on s1, key `x` has no value");
+    let lines = format!("{ONE_SERVER}; isolate c1; verify all; heal");
+    assert_says(&run_with("eventual", "", &lines), 5, "not read back, because no idle client reaches a server");
 }
 
 #[needs(ptrace)]

@@ -143,6 +143,13 @@ fn without_a_promise_the_check_is_undecided() {
 
 #[needs(python3)]
 #[test]
+fn later_checks_do_not_count_the_reads() {
+    let output = run("eventual", "", "put c1 x 1; wait 10ms; verify all; verify messages; verify linearizable", "");
+    assert_says(&output, 0, "messages: holds: 4 messages; the run had no faults\nlinearizable: holds: 1 operation");
+}
+
+#[needs(python3)]
+#[test]
 fn a_lost_write_can_be_expected() {
     assert_says(&run("eventual", "hides-store", "put c1 x 1; crash all; ! verify all", ""), 0, "");
 }

@@ -37,6 +37,9 @@ pub struct RunNotes {
     messages: BTreeMap<NodeName, Vec<(String, DeliveryCounts)>>,
     /// The last role and term that each server reported in its current incarnation.
     roles: BTreeMap<NodeName, (Option<ServerRole>, Option<u64>)>,
+    /// The caller that reads writes back, and the number of messages that it has sent or was sent.
+    reader: Option<NodeName>,
+    reader_messages: u64,
     /// The number of lost messages, without heartbeats.
     lost: u64,
     deaths: u64,
@@ -75,8 +78,9 @@ impl Evidence {
         all.iter().filter(|call| !read_back.contains(&call.event)).cloned().collect()
     }
 
-    /// Notes that the call that begins in this event reads a write back.
-    pub(crate) fn note_read_back(&self, event: u64) {
+    /// Notes that the call that begins in this event reads a write back. `caller` is the client that exists for that.
+    pub(crate) fn note_read_back(&self, event: u64, caller: Option<NodeName>) {
+        self.notes.borrow_mut().reader = caller;
         self.read_back.borrow_mut().insert(event);
     }
 
@@ -176,7 +180,11 @@ impl Observer for NoteTaker {
     fn measure(&mut self, _at: Time, measure: &Measure<'_>) {
         let mut notes = self.0.borrow_mut();
         match measure {
-            Measure::Sent { message, .. } => notes.note_message(message.to, message.kind, |counts| counts.sent += 1),
+            Measure::Sent { message, .. } => {
+                let is_of_reader = notes.reader.is_some_and(|reader| [message.from, message.to].contains(&reader));
+                notes.reader_messages += u64::from(is_of_reader);
+                notes.note_message(message.to, message.kind, |counts| counts.sent += 1);
+            }
             Measure::Arrived { message } => notes.note_message(message.to, message.kind, |counts| counts.arrived += 1),
             Measure::Leads { .. } | Measure::Packet { .. } | Measure::Closed { .. } | Measure::WallClock => {}
         }
@@ -226,9 +234,9 @@ impl RunNotes {
         self.messages.iter().flat_map(|(to, kinds)| kinds.iter().map(move |(kind, counts)| (to, kind, counts)))
     }
 
-    /// Returns the number of messages that were sent.
+    /// Returns the number of messages that were sent, without those of the caller that reads writes back.
     pub fn messages(&self) -> u64 {
-        self.counts().map(|(_, _, counts)| counts.sent).sum()
+        self.counts().map(|(_, _, counts)| counts.sent).sum::<u64>() - self.reader_messages
     }
 
     /// Returns the leaders of a term that had several, with the time at which the last of them began to lead.

@@ -130,7 +130,7 @@ impl<K: Timekeeper> Readers<K> for KeyReaders<'_> {
         let client = self.clients[reader];
         let get = Operation::Get { key: self.keys[key].clone() };
         if let Some(evidence) = &system.evidence {
-            evidence.note_read_back(system.cluster.next_event_number());
+            evidence.note_read_back(system.cluster.next_event_number(), system.reader.map(|(caller, _)| caller));
         }
         let request = match system.reader.as_mut().filter(|(caller, _)| *caller == client) {
             Some((_, requests)) => {

@@ -71,8 +71,15 @@ enum Defect {
     Loss(Box<Problem>),
     Difference(String),
     FailedRead(String, ErrorCode),
-    /// Neither reads nor stores show the values, for this reason.
-    NoAccess(&'static str),
+    NoAccess(AccessGap),
+}
+
+/// Why no read was made.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AccessGap {
+    NoReadOffered,
+    /// Faults, or operations of the script, leave no client and server for one.
+    NoRoute,
 }
 
 /// What the servers show of their stores.
@@ -140,7 +147,7 @@ impl WriteSearch {
         let begin = experiment.cluster().now();
         let reach = Reach::now(experiment);
         let defect = if reach.servers.is_empty() {
-            Some(Defect::NoAccess("no server is free of faults"))
+            Some(Defect::NoAccess(AccessGap::NoRoute))
         } else {
             self.await_final_values(experiment, evidence, occasion, &reach)?
         };
@@ -161,6 +168,9 @@ impl WriteSearch {
                 ReadBackResult::Confirmed
             }
             (_, Some(obstacle)) => kept_by_fault(experiment, occasion, &obstacle),
+            (Some(Defect::NoAccess(AccessGap::NoRoute)), None) => {
+                kept_by_fault(experiment, occasion, "no idle client reaches a server")
+            }
             (Some(defect), None) => judge_defect(experiment, evidence, begin, defect),
             (None, None) => ReadBackResult::Confirmed,
         })
@@ -191,7 +201,7 @@ impl WriteSearch {
                 // Under consensus no later read can make up for a wrong one.
                 Defect::Loss(_) => can_read(experiment) && experiment.consistency() == Consistency::Consensus,
                 Defect::FailedRead(_, code) => code == ErrorCode::NOT_SUPPORTED || reach.obstacle.is_some(),
-                Defect::NoAccess(_) => reach.obstacle.is_some(),
+                Defect::NoAccess(gap) => reach.obstacle.is_some() || gap == AccessGap::NoRoute && !occasion.is_last,
                 Defect::Difference(_) => false,
             };
             let now = experiment.cluster().now();
@@ -219,7 +229,7 @@ impl WriteSearch {
         let read_defect = if can_read(experiment) {
             self.read(experiment, evidence, occasion, reach)?
         } else {
-            Some(Defect::NoAccess("the system cannot read a key"))
+            Some(Defect::NoAccess(AccessGap::NoReadOffered))
         };
         let has_served_read = || evidence.operations().iter().any(|it| it.written().is_none() && it.shows_state());
         Ok(match (read_defect, inspection) {
@@ -295,7 +305,7 @@ impl WriteSearch {
         let separates = |client, server| reach.separates(client, server);
         let reads = experiment.client().read_keys(&reach.servers, &self.keys, retries, separates)?;
         if reads.is_empty() {
-            return Ok(Some(Defect::NoAccess("no idle client reaches a server")));
+            return Ok(Some(Defect::NoAccess(AccessGap::NoRoute)));
         }
         let stores: Vec<_> = reads.iter().map(|(server, results)| (*server, self.store_of(results))).collect();
         if is_eventual
@@ -462,8 +472,8 @@ fn judge_defect(experiment: &Experiment, evidence: &Evidence, begin: Time, defec
     let is_eventual = experiment.consistency() == Consistency::Eventual;
     let (name, violation) = match defect {
         Defect::Loss(problem) => return ReadBackResult::Violated(DURABLE, describe_loss(*problem)),
-        Defect::NoAccess(reason) => {
-            return ReadBackResult::Undecided(format!("{reason}, and no store shows all written keys"));
+        Defect::NoAccess(_) => {
+            return ReadBackResult::Undecided("the system has no `get`, and its stores lack written keys".to_owned());
         }
         Defect::FailedRead(text, _) if !is_eventual => (DURABLE, describe_loss(text.into())),
         // Eventual consistency does not promise a response. But `ERR_DEP` says that the server lacks a write.
