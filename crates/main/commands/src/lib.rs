@@ -4,7 +4,7 @@
 //!
 //! 1. `judge`: the verdict of a run. `explanation`: why an operation has its result. `state`: all else that commands
 //!    read and change.
-//! 2. `execution`, `readiness`, `leaderless`, `roles`, `claims`: functions that several commands share.
+//! 2. `execution`, `readiness`, `leaderless`, `roles`, `claims`, `dump_reliance`: what several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
 //! 4. `check`, `request_check`, `system_check`, `membership`, `order_parser`, `reference`: checks across commands, and
 //!    help texts made from the table.
@@ -24,6 +24,7 @@ mod judge;
 mod state;
 
 mod claims;
+mod dump_reliance;
 mod execution;
 mod final_gaps;
 mod leaderless;

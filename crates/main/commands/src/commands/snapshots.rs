@@ -29,7 +29,7 @@ use splitbrain_script::{
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement, SystemNeed};
 use crate::commands::dumps::dump_all;
-use crate::commands::verification::rely_on_dumps;
+use crate::dump_reliance::rely_on_dumps;
 use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_targets;
 use crate::state::{CommandOutput, Experiment};

@@ -7,7 +7,7 @@ use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, Statement, SystemNeed};
-use crate::commands::verification::rely_on_dumps;
+use crate::dump_reliance::rely_on_dumps;
 use crate::judge::CheckOutcome;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;

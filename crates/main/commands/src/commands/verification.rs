@@ -15,7 +15,7 @@ mod read_back;
 mod recovery;
 
 pub use answers::check_remaining_responses;
-pub use dump_evidence::{rely_on_dumps, test_doubtful_dumps};
+pub use dump_evidence::test_doubtful_dumps;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
 use splitbrain_checker::workload::has_only_failed_reads;

@@ -9,7 +9,7 @@ use crate::claims::{CheckResult, check_claim, claim_holds, servers_of, visible_s
 use crate::command::Statement;
 use crate::commands::expectations::lasting;
 use crate::commands::leaders::detect_leader;
-use crate::commands::verification::rely_on_dumps;
+use crate::dump_reliance::rely_on_dumps;
 use crate::execution::{advance_or_idle, settle, wait};
 use crate::judge::CheckOutcome;
 use crate::roles::{Eligible, resolve_roles};

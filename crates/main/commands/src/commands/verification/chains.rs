@@ -11,9 +11,8 @@ use splitbrain_orchestrator::{RunError, ShownBlock};
 use splitbrain_protocols::Consistency;
 use splitbrain_system::{DumpKind, Evidence, Inspected, PollPauses, quoted};
 
-use crate::commands::verification::{
-    CHAINS, PropertyOutcome, PropertyViolation, excuse_by_damaged_disks, rely_on_dumps,
-};
+use crate::commands::verification::{CHAINS, PropertyOutcome, PropertyViolation, excuse_by_damaged_disks};
+use crate::dump_reliance::rely_on_dumps;
 use crate::execution::wait;
 use crate::state::Experiment;
 

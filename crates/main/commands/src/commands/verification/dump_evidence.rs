@@ -11,22 +11,9 @@ use splitbrain_system::{Doubt, DumpKind, PollPauses};
 
 use crate::commands::operations::submit;
 use crate::commands::verification::recovery::{can_probe, next_probe, recover_for_good};
+use crate::dump_reliance::look_at;
 use crate::execution::{settle, wait};
 use crate::state::Experiment;
-
-/// Notes that the current line is void unless one of these views can show writes.
-pub fn rely_on_dumps(experiment: &mut Experiment, views: &[DumpKind]) -> Result<(), RunError> {
-    if views.is_empty() || experiment.system().trusts_any(views) || !experiment.system().has_acknowledged_write() {
-        return Ok(());
-    }
-    // The line may have compared only summaries, and an inspection takes no time.
-    if !experiment.settings().is_sampled() {
-        look_at(experiment, views)?;
-    }
-    let doubt = Doubt { line: experiment.current_line(), is_optional: experiment.is_optional(), views: views.to_vec() };
-    experiment.system_mut().dumps_mut().add_doubt(doubt);
-    Ok(())
-}
 
 /// Tests the views on which lines have relied without proof. Reports each line whose views show nothing of a new write,
 /// and returns those views.
@@ -59,20 +46,6 @@ fn look_again(experiment: &mut Experiment, doubts: &mut Vec<Doubt>) -> Result<()
     let views: Vec<_> = doubts.iter().flat_map(|doubt| doubt.views.clone()).collect();
     look_at(experiment, &views)?;
     doubts.retain(|doubt| !experiment.system().trusts_any(&doubt.views));
-    Ok(())
-}
-
-/// Reads views at all running servers, which records the facts about them.
-fn look_at(experiment: &mut Experiment, views: &[DumpKind]) -> Result<(), RunError> {
-    let mut servers = experiment.system().replicas();
-    servers.retain(|server| experiment.cluster().is_running(*server));
-    experiment.system_mut().note_digests();
-    if views.contains(&DumpKind::Store) {
-        experiment.client().read_stores(&servers)?;
-    }
-    if views.contains(&DumpKind::Chain) {
-        experiment.client().read_chains(&servers)?;
-    }
     Ok(())
 }
 

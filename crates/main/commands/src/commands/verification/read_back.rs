@@ -238,7 +238,13 @@ impl WriteSearch {
                 None
             }
             // Without reads, the stores are the only evidence. They show a loss only if they show keys as they are.
-            (Some(Defect::NoAccess(_)), Inspection::Complete) => None,
+            (Some(Defect::NoAccess(gap)), Inspection::Complete) => {
+                if gap == AccessGap::NoRoute {
+                    let reason = "no idle client reaches a server, so only the stores were examined";
+                    experiment.judge_mut().note_omission(EVERY_SERVER, reason);
+                }
+                None
+            }
             (Some(Defect::NoAccess(_)), Inspection::Lacking(problem))
                 if experiment.system().dumps().store_names_writes() =>
             {
