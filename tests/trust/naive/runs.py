@@ -73,6 +73,8 @@ def execute(command: list[str], directory: Path, setup: Setup, bug: str | None, 
     records = [record for path in sorted((directory / "records").iterdir()) for record in read_json_lines(path)]
     records = without_earlier_ends(records)
     history = read_json_lines(directory / "out" / "history.jsonl")[1:]
+    # The oracle must not rely on the reads that `verify all` sends to single servers.
+    history = [entry for entry in history if entry["f"] in REQUEST_TYPES]
     for entry in history:
         if entry["type"] == "ok" and not any(matches(entry, record) for record in records):
             raise HarnessError(f"no server has recorded the response {entry}\n{recipe}")
