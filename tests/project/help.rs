@@ -132,9 +132,7 @@ fn help_and_messages_name_no_file_of_the_repository() {
     let sample =
         "(docs/writing/ci.md), `scripts/failover.yaml`. See examples/x.py. Not scripts/mine.txt or scripts/found";
     assert_eq!(paths_of_the_repository(sample), ["docs/writing/ci.md", "scripts/failover.yaml", "examples/x.py"]);
-    // This text is frozen: it is in the golden files of users.
-    let is_frozen = |text: &String| text.contains("also when it starts (docs/library.md)");
-    for text in HELP_AND_MESSAGES.iter().filter(|text| !is_frozen(text)) {
+    for text in HELP_AND_MESSAGES.iter() {
         assert_eq!(paths_of_the_repository(text), [""; 0], "{text}");
     }
 }

@@ -1,7 +1,7 @@
 """Finds the false alarms in a run of correct servers.
 
 Such a run has no failure and no warning. It is undecided only if the script has `verify all`, and none of its writes was
-acknowledged.
+acknowledged, or a fault that the check may not end has left it nothing to examine.
 """
 
 from __future__ import annotations
@@ -22,5 +22,7 @@ def false_alarms(script: Script, run: Run) -> list[str]:
 
 
 def has_tested_nothing(script: Script, run: Run) -> bool:
+    if script.has_verify and not script.checks_recovery:
+        return True
     own = [operation for operation in run.operations if operation.key in KEYS]
     return script.has_verify and not any(operation.kind != "get" and operation.outcome == "ok" for operation in own)

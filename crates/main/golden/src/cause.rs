@@ -129,7 +129,7 @@ fn cause_of_gap(gap: &Finding, script: &Path) -> RunCause {
 /// Makes a cause from a finding. If its first line only says which check failed, the first problem follows.
 fn cause_of_failure(finding: &ScriptFailure, script: &Path) -> RunCause {
     let mut cause =
-        cause_in_evidence(&format!("{}:{}: {finding}", script.display(), finding.finding.line.unwrap_or_default()));
+        cause_in_evidence(&finding.finding.located(script.display()));
     // Standard error has this label before a finding.
     cause.lines[0].insert_str(0, "failed: ");
     let is_bare_check = finding.kind != FailureKind::Command && !finding.finding.message.contains(": ");
@@ -258,7 +258,7 @@ mod tests {
             summary: Some("c2 read 1".to_owned()),
             ..ScriptFailure::default()
         };
-        assert_eq!(cause_of_failure(&finding, Path::new("a.txt")).text, "a.txt:0: invalid: c2 read 1");
+        assert_eq!(cause_of_failure(&finding, Path::new("a.txt")).text, "a.txt: invalid: c2 read 1");
     }
 
     #[test]
