@@ -246,9 +246,9 @@ fn a_terminal_shows_a_warning_once() {
         ("cluster servers=1", "started"),
         ("verbose on", ""),
         ("kill s1", ""),
-        ("kill s1", "         ! server 1 is already dead"),
+        ("kill s1", "         ! already-dead s1"),
         ("verbose off", ""),
-        ("kill s1", "warning: prompt:6: server 1 is already dead"),
+        ("kill s1", "note: prompt:6: server 1 is already dead"),
         ("exit", ""),
     ];
     converse(&mut seen, &lines);

@@ -88,7 +88,7 @@ fn a_script_of_passing_checks_says_so_only_on_a_terminal() {
     let script = "cluster servers=1 clients=1\nput c1 a 1\nexpect get c1 a == 1\nverify linearizable\n";
     let folder = Project::with_files(&[
         ("a", script),
-        ("warns", &format!("{script}nemesis end\n")),
+        ("warns", &format!("{script}disk s1 wipe\n")),
         ("none", "cluster servers=1\n"),
     ]);
     let shown = |line| shown(200, folder.path(), &format!("NO_COLOR=1 master --in-process {line}"));

@@ -317,7 +317,11 @@ fn the_verdict_on_lost_elements_names_the_servers_that_died() {
 #[test]
 fn a_run_with_an_undecided_check_has_not_passed() {
     let verdict = diagram_of("cluster servers=1 clients=1\nverify linearizable\n").verdict();
-    assert_eq!(verdict, "? no verdict: linearizable: undecided: no client has invoked an operation");
+    assert_eq!(
+        verdict,
+        "? no verdict: linearizable: undecided: no client has invoked an operation; put the check after operations that \
+ succeed, on servers to which it applies"
+    );
 }
 
 /// The record that a failed run leaves has only its beginning and its end.

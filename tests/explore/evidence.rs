@@ -195,7 +195,8 @@ fn the_faults_of_the_script_are_no_effect_of_the_search() {
         let script = format!("{STORE}put c1 x 1\n{own}\nget c1 x\nnemesis for 1s\n{CHECK}");
         let (code, report) =
             search(&Project::with_script(&script), &format!("--seeds 1..{} --faults network", 3 / one_of(3)));
-        assert_eq!((code, &report["gaps"][0]["code"]), (5, &json!("no-fault-effect")), "{report}");
+        let gaps = report["gaps"].as_array().unwrap();
+        assert!(code == 0 && gaps.iter().any(|gap| gap["code"] == "no-fault-effect"), "{report}");
     }
 }
 

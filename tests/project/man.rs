@@ -70,7 +70,7 @@ fn pages_format_without_warnings_and_keep_their_text() {
     let page = |name: &str| words(&formatted(&directory.join(name)));
     let parts = [
         ("master-explore-merge.1", "SYNOPSIS master explore merge [OPTIONS]"),
-        ("master.1", "EXIT STATUS 0 passed 1 an `expect` command"),
+        ("master.1", "EXIT STATUS 0 passed: nothing wrong was seen"),
         ("master.1", "NOTES `master help commands` lists"),
         ("master-maelstrom-test.1", "--node-count 5 --time-limit 20"),
         ("client.1", r"printf 'put a 1\nget a\n' | client 1"),

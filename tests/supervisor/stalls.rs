@@ -87,7 +87,7 @@ fn a_search_finds_a_gap_between_two_locks_and_names_its_function() {
 #[test]
 fn a_stall_that_misses_or_meets_other_code_is_undecided() {
     let directory = bank();
-    let stall = OVERDRAFT.lines().find(|line| line.starts_with("stall ") && line.contains("withdraw")).unwrap();
+    let stall = OVERDRAFT.lines().find(|line| line.starts_with("may stall ") && line.contains("withdraw")).unwrap();
     let hash = stall.rsplit_once(" code ").unwrap().1;
     for (place, hash, code) in [("withdraw", hash, 0), ("withdraw", "1", 5), ("misspelt", hash, 5)] {
         let script = format!(

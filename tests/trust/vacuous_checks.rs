@@ -14,6 +14,7 @@ mod results;
 mod roles;
 mod searches;
 mod table;
+mod unchecked;
 mod verify_all;
 
 use crate::support::binary::golden;

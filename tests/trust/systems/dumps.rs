@@ -122,11 +122,12 @@ fn after_write(part: &str, dump: &str, line: &str) -> String {
 #[test]
 fn a_dump_is_evidence_only_if_it_can_show_writes() {
     for (part, check) in [
-        ("store", "stabilize"),
+        // These two are no checks, so the dump matters only to what follows them.
+        ("store", "stabilize\nexpect alive all"),
+        ("store", "snapshot one\nexpect alive all"),
         ("store", "expect stores equal"),
         ("store", "verify converged"),
         ("store", "verify all"),
-        ("store", "snapshot one"),
         ("chain", "expect chains equal"),
         ("chain", "verify chains"),
     ] {
@@ -135,6 +136,7 @@ fn a_dump_is_evidence_only_if_it_can_show_writes() {
         assert!(!output.contains("holds"), "{output}");
         assert_says(&after_write(part, "cat $1/* | cksum", check), 0, "");
     }
+    assert_says(&after_write("store", "", "stabilize"), 0, "warning: s.txt:5: ");
     assert_says(&after_write("store", "", "expect stores equal"), 5, "has nothing of any acknowledged write");
 }
 

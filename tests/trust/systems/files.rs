@@ -48,8 +48,8 @@ fn each_system_has_its_own_golden_files() {
 #[test]
 fn systems_with_one_name_do_not_overwrite_each_other() {
     let project = project();
-    for (directory, system) in [("one", "good.txt"), ("other", "bad.txt")] {
-        project.write(format!("{directory}/system.txt"), project.read(system));
+    for (directory, value) in [("one", "{value}"), ("other", "other-{value}")] {
+        project.write(format!("{directory}/system.txt"), project.read("good.txt").replace("{value}", value));
         project.write(format!("{directory}/kv.sh"), project.read("kv.sh"));
     }
     project.write("scripts/a.txt", "cluster servers=1 clients=1\nput c1 a 1\nsnapshot end\n");
@@ -92,6 +92,7 @@ fn searches_grades_and_comparisons_take_the_same_file() {
     let project = project();
     project.write("search.txt", "cluster servers=1 clients=1\nput c1 a 1\nnemesis for 1s\nexpect store s1 a == 1\n");
     project.write("ada/kv.sh", project.read("kv.sh"));
+    project.write("graded/a.txt", SCRIPT.replace("snapshot end\n", ""));
     for (system, code, points) in [("good", 0, "1 of 1"), ("bad", 1, "0 of 1")] {
         let option = format!("--system {system}.txt");
         assert_says(
@@ -105,7 +106,7 @@ fn searches_grades_and_comparisons_take_the_same_file() {
             &format!("{system}.txt\n"),
         );
         assert_says(
-            &master(&project, &format!("grade --box off --scripts scripts --out {system} {option} ada")),
+            &master(&project, &format!("grade --box off --scripts graded --out {system} {option} ada")),
             0,
             points,
         );

@@ -12,7 +12,7 @@ const MISSES: [(&str, &str); 8] = [
     ("MAY when s1 dies: heal", "never-true"),
     ("when s1 dies: MAY disk s2 wipe\nkill s1", "still-alive"),
     ("MAY crash s1 after 1000 outputs", "too-few-outputs"),
-    ("MAY drop nominate s1 -> s2", "type-never-sent"),
+    ("MAY drop vote c1 -> s2", "type-never-sent"),
     ("MAY partition s1 s2 s3 s4 s5 c1", "partition-cuts-nothing"),
     ("repeat 2\nMAY disk s1 wipe\nend", "still-alive"),
 ];

@@ -79,7 +79,7 @@ fn a_random_role_twice_in_a_list_is_one_server() {
 #[test]
 fn a_random_fault_may_spare_all_messages_but_their_type_must_come() {
     for (fault, code) in
-        [("reorder * * 10%; duplicate * * 10%", 0), ("reorder * * 0.0001%", 0), ("reorder nominate * * 10%", 5)]
+        [("reorder * * 10%; duplicate * * 10%", 0), ("reorder * * 0.0001%", 0), ("reorder vote c1 s1 10%", 5)]
     {
         let project = project_with("");
         project.write("scripts/a.txt", script(&format!("{fault}; put c1 x 2; expect get c2 x == 2")));

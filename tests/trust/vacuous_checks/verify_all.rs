@@ -121,7 +121,7 @@ fn the_transcript_shows_each_stage_before_the_results() {
 #[test]
 fn a_constant_digest_and_an_empty_store_are_no_evidence() {
     for (switches, check, view) in [
-        ("constant-digest", "stabilize", "digest"),
+        ("constant-digest", "stabilize; expect alive all", "digest"),
         ("constant-digest", "verify all", "digest"),
         ("shows-empty-store", "expect stores equal", "store"),
     ] {

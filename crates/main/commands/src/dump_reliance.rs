@@ -16,7 +16,7 @@ pub fn rely_on_dumps(experiment: &mut Experiment, views: &[DumpKind]) -> Result<
     if !experiment.settings().is_sampled() {
         look_at(experiment, views)?;
     }
-    let doubt = Doubt { line: experiment.current_line(), is_optional: experiment.is_optional(), views: views.to_vec() };
+    let doubt = Doubt { line: experiment.current_line(), views: views.to_vec() };
     experiment.system_mut().dumps_mut().add_doubt(doubt);
     Ok(())
 }

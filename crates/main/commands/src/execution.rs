@@ -12,7 +12,7 @@ use splitbrain_system::{System, SystemClient, Timekeeper};
 
 use crate::command::Statement;
 use crate::explanation::FaultTarget;
-use crate::judge::{CheckOutcome, LineRole};
+use crate::judge::{CheckOutcome, LineRole, OtherWriter};
 use crate::state::{Experiment, HeldExit, PendingWhen, WorkloadRun};
 use splitbrain_orchestrator::{ConsoleWait, DiskExit, FaultSource, NodeExit, RunError, SimulatedCluster};
 
@@ -99,10 +99,16 @@ fn execute_command<T>(
         experiment.system_mut().sessions_mut().note_fault();
     }
     experiment.system_mut().note_digests();
-    if facts.may_write_keys {
+    if statement.and_nested().any(|one| one.action.facts().may_write_keys) {
         experiment.system_mut().note_other_write();
         if let Some(position) = experiment.system().evidence().map(|evidence| evidence.position()) {
-            experiment.judge_mut().note_other_writer(position);
+            let writer = OtherWriter {
+                position,
+                line: statement.place.line,
+                is_optional: experiment.is_optional(),
+                outlasts_line: statement.and_nested().any(outlasts_line) || experiment.output_buffer().is_some(),
+            };
+            experiment.judge_mut().note_other_writer(writer);
         }
     }
     if facts.types_line {
@@ -134,6 +140,12 @@ fn run_action(experiment: &mut Experiment, statement: &Statement) -> Result<(), 
     if injects_fault { run_fault(experiment, statement) } else { statement.action.run(experiment, statement) }
 }
 
+/// Returns whether what a command has started may go on while later lines run.
+fn outlasts_line(statement: &Statement) -> bool {
+    let facts = statement.action.facts();
+    facts.starts_operation.is_some() || facts.types_line || facts.takes_orders || facts.adds_health_check
+}
+
 /// Runs a command that injects a fault, and records its line for explanations.
 fn run_fault(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let earlier = experiment.explanations().edit_journal(|journal| journal.faults.counts());
@@ -159,13 +171,13 @@ pub fn role_of_line(statement: &Statement) -> LineRole {
         let facts = one.action.facts();
         one.command.is_check && facts.snapshot_name.is_none() || facts.checks_exit_code
     };
-    let outlasts_line = |one: &Statement| {
+    let is_lasting = |one: &Statement| {
         let facts = one.action.facts();
         facts.workload_time.is_some() || facts.starts_operation.is_some() || facts.takes_orders
     };
     if !statement.and_nested().any(is_check) {
         LineRole::NoCheck
-    } else if statement.and_nested().any(outlasts_line) {
+    } else if statement.and_nested().any(is_lasting) {
         LineRole::LastingCheck
     } else {
         LineRole::Check

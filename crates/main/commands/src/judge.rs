@@ -1,6 +1,7 @@
 //! All that the verdict of a run rests on: checks, findings, and failures that a fault has excused.
 //!
-//! Only a [`Judge`] holds these facts. Commands add to them through its methods, and cannot take a finding back.
+//! Only a [`Judge`] holds these facts. Commands add to them through its methods, and cannot take a finding back. Only a
+//! search can, for a line that it leaves out of its script.
 //!
 //! Deliberately missing: output and the cluster. `state` puts facts into words, and records them in the trace.
 
@@ -19,7 +20,7 @@ pub use checks::{CheckOutcome, CheckViolation, Examined, RenderedViolation, Unde
 pub use excuses::{ActiveFaults, CheckScope, Excuse, FailedAttempts, LinkFilter};
 pub use failures::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure};
 pub use finding_list::LineRole;
-pub use responses::ResponseCheck;
+pub use responses::{OtherWriter, ResponseCheck, by_key};
 pub use unanswered::UnansweredOperations;
 
 use splitbrain_checker::history::Moment;
@@ -44,8 +45,11 @@ pub struct Judge {
     omissions: BTreeMap<&'static str, String>,
     /// The position in the history up to which the responses to clients need no further check.
     responses_checked_until: Option<u64>,
-    /// The position in the history at which a command or a typed line could first write what that does not show.
-    first_other_writer: Option<u64>,
+    /// The position in the history at which a check has last found a wrong response.
+    violation_found_at: u64,
+    other_writers: Vec<OtherWriter>,
+    /// The gap that the run has if no write is ever acknowledged.
+    first_refusal: Option<Finding>,
     failures: Vec<ScriptFailure>,
     expects_wrong_data: bool,
     /// The findings that are no failures.
@@ -161,9 +165,13 @@ impl Judge {
         self.responses_checked_until = self.responses_checked_until.max(Some(position));
     }
 
-    /// Notes that the script already knows of a wrong response.
-    pub fn exempt_responses(&mut self) {
-        self.note_checked_responses(u64::MAX);
+    /// Notes that a check has found a wrong response, so that the keys up to this position need no further one.
+    pub fn note_wrong_response(&mut self, position: u64) {
+        self.violation_found_at = position;
+    }
+
+    pub fn violation_found_at(&self) -> u64 {
+        self.violation_found_at
     }
 
     /// Returns whether a history that ends at this position needs no further check.
@@ -171,14 +179,21 @@ impl Judge {
         self.responses_checked_until.is_some_and(|checked| checked >= position)
     }
 
-    /// Notes that the history may lack writes from this position on.
-    pub fn note_other_writer(&mut self, position: u64) {
-        self.first_other_writer.get_or_insert(position);
+    pub fn note_other_writer(&mut self, writer: OtherWriter) {
+        self.other_writers.push(writer);
     }
 
-    /// Returns the position up to which the history has all writes.
-    pub fn history_whole_until(&self) -> u64 {
-        self.first_other_writer.unwrap_or(u64::MAX)
+    pub fn other_writers(&self) -> &[OtherWriter] {
+        &self.other_writers
+    }
+
+    /// Keeps the gap about the first write that was refused without a fault.
+    pub fn note_refusal(&mut self, gap: Finding) {
+        self.first_refusal.get_or_insert(gap);
+    }
+
+    pub fn take_refusal(&mut self) -> Option<Finding> {
+        self.first_refusal.take()
     }
 }
 

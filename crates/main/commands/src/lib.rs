@@ -68,7 +68,7 @@ pub use comparison::{ComparedSystem, Comparison, ProtocolResult, check_comparabl
 pub use execution::WaitEnd;
 pub use intercept_fault::InterceptFault;
 pub use judge::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure, UnansweredOperations};
-pub use output::{PlainOutput, SnapshotOutput, Warnings, shows_warnings_twice};
+pub use output::{PlainOutput, SnapshotOutput, TranscriptExplanations, Warnings, shows_warnings_twice};
 pub use reference::{
     HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,
     reference_of_topic, reference_of_yaml, reference_sections,

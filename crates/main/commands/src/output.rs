@@ -143,7 +143,9 @@ impl Observer for Warnings {
 
 /// Prints messages and explanations below the findings of a transcript that shares its terminal.
 pub struct TranscriptExplanations {
+    /// Where the transcript goes.
     pub out: Sink,
+    /// Where the messages go.
     pub err: Sink,
 }
 

@@ -20,8 +20,8 @@ use std::sync::mpsc::{self, Receiver, Sender};
 
 use splitbrain_commands::{
     Command, CommandProgress, CommandSummary, OutputForm, RequestCheck, RunOptions, Runner, Statement, TABLE,
-    Transcript, check_at_prompt, check_in_block, nearest_command, overview, reference_at_prompt, reference_of,
-    reference_of_topic, shows_warnings_twice,
+    Transcript, TranscriptExplanations, check_at_prompt, check_in_block, nearest_command, overview,
+    reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
 };
 use splitbrain_core::base::input_text::typed;
 use splitbrain_core::base::{SystemError, Verdict};
@@ -209,22 +209,26 @@ impl Session {
                 .on_terminal(options.out.is_terminal())
                 .with_colours(options.out.shows_colours())
         };
-        let transcript = Transcript::new(transcript_sink(&out(OutputForm::Transcript)), options.snapshots);
+        let transcript_out = transcript_sink(&out(OutputForm::Transcript));
+        let transcript = Transcript::new(transcript_out.clone(), options.snapshots);
         let plain = out(OutputForm::Plain);
         let err = options.err.clone();
-        // If the transcript is on the terminal, it has the warnings too. Then they are printed only in the other form.
-        let warnings = if shows_warnings_twice(&options.out, &err) {
-            let part = OutputInForm { form: OutputForm::Plain, chosen: form.clone(), out: err.clone() };
-            Sink::new("standard error", part)
-        } else {
-            err.clone()
+        // If the transcript is on the terminal, the messages of its findings follow their codes there.
+        let shares_terminal = shows_warnings_twice(&options.out, &err);
+        let errors_in = |form_of_part| {
+            Sink::new("standard error", OutputInForm { form: form_of_part, chosen: form.clone(), out: err.clone() })
         };
+        let warnings = if shares_terminal { errors_in(OutputForm::Plain) } else { err.clone() };
+        let explanations = TranscriptExplanations { out: transcript_out, err: errors_in(OutputForm::Transcript) };
         let options = RunOptions { form: OutputForm::Plain, out: plain, err: warnings, ..options };
         let mut runner = Runner::new(options, NAME);
         runner.expect_verify();
         runner.expect_disk_faults(true);
         let summary = CommandSummary::default();
         runner.add_observer(Box::new(transcript));
+        if shares_terminal {
+            runner.add_observer(Box::new(explanations));
+        }
         runner.add_observer(Box::new(summary.clone()));
         let session = Self {
             runner,

@@ -128,8 +128,7 @@ fn cause_of_gap(gap: &Finding, script: &Path) -> RunCause {
 
 /// Makes a cause from a finding. If its first line only says which check failed, the first problem follows.
 fn cause_of_failure(finding: &ScriptFailure, script: &Path) -> RunCause {
-    let mut cause =
-        cause_in_evidence(&finding.finding.located(script.display()));
+    let mut cause = cause_in_evidence(&finding.finding.located(script.display()));
     // Standard error has this label before a finding.
     cause.lines[0].insert_str(0, "failed: ");
     let is_bare_check = finding.kind != FailureKind::Command && !finding.finding.message.contains(": ");

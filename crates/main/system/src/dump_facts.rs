@@ -1,22 +1,26 @@
 //! Records which views of a server's state are known to show writes.
 //!
 //! Either of two facts proves that:
-//! 1. One entry has the key and the value of an acknowledged write, each as whole words.
-//! 2. The view of one server has changed while clients or commands were at work.
+//! 1. One entry has the key and the value of an acknowledged write that no later one has replaced, each as whole words.
+//! 2. The view of one server has changed while clients or commands were at work. A store must also have stayed the same
+//!    for a while, which a timestamp or a counter of requests does not. A chain may grow without any request.
 //!
-//! Deliberately missing: a test that a view shows *all* writes. One that changes for another reason, such as a
-//! timestamp, passes too.
+//! Deliberately missing: a test that a view shows *all* writes. Reading them back does that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use splitbrain_core::base::NodeName;
+use splitbrain_checker::history::Call;
+use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::store::Value;
 use splitbrain_orchestrator::{ServerProgram, SystemPart};
 
 use crate::system::System;
 
 /// How many of the latest writes are searched for in a dump. The search takes their number times the size of the dump.
 const MAX_SEARCHED_WRITES: usize = 64;
+/// How long a store must stay the same, so that its changes count as those of writes.
+pub const STEADY_TIME: Span = Span::seconds(1);
 
 /// A way in which a server shows its state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,8 +49,6 @@ impl DumpKind {
 pub struct Doubt {
     /// Its number in the script.
     pub line: usize,
-    /// Whether it begins with `may`.
-    pub is_optional: bool,
     /// The views of which one is enough.
     pub views: Vec<DumpKind>,
 }
@@ -60,6 +62,9 @@ pub struct DumpFacts {
     /// The views that have had an entry.
     filled: BTreeSet<DumpKind>,
     first_sightings: BTreeMap<(DumpKind, NodeName), Sighting>,
+    /// The last content of each server's store, with the time at which it was first seen.
+    last_stores: BTreeMap<NodeName, (u64, Time)>,
+    has_steady_store: bool,
     doubts: BTreeSet<Doubt>,
     /// The parts that a console has shown without a pattern for their end, each with the first line that asked for it.
     pub(crate) without_end: BTreeMap<SystemPart, usize>,
@@ -94,16 +99,24 @@ impl DumpFacts {
     }
 
     fn is_proven(&self, view: DumpKind) -> bool {
-        self.naming.contains(&view) || self.changing.contains(&view)
+        let is_steady = view != DumpKind::Store || self.has_steady_store;
+        self.naming.contains(&view) || self.changing.contains(&view) && is_steady
     }
 
-    fn note_sighting(&mut self, view: DumpKind, server: NodeName, activity: u64, content: impl Hash) {
+    fn note_sighting(&mut self, view: DumpKind, server: NodeName, activity: u64, at: Time, content: impl Hash) {
         let mut hasher = DefaultHasher::new();
         content.hash(&mut hasher);
         let now = Sighting { activity, fingerprint: hasher.finish() };
         let first = *self.first_sightings.entry((view, server)).or_insert(now);
         if first.activity != now.activity && first.fingerprint != now.fingerprint {
             self.changing.insert(view);
+        }
+        if view == DumpKind::Store {
+            let (fingerprint, since) = self.last_stores.entry(server).or_insert((now.fingerprint, at));
+            if *fingerprint != now.fingerprint {
+                (*fingerprint, *since) = (now.fingerprint, at);
+            }
+            self.has_steady_store |= at >= *since + STEADY_TIME;
         }
     }
 }
@@ -147,7 +160,7 @@ impl System {
         let activity = self.activity();
         for &server in &self.servers {
             if let Some(digest) = self.cluster.digest(server) {
-                self.dumps.note_sighting(DumpKind::Digest, server, activity, digest.0);
+                self.dumps.note_sighting(DumpKind::Digest, server, activity, self.cluster.now(), digest.0);
             }
         }
     }
@@ -167,12 +180,10 @@ impl System {
             self.dumps.filled.insert(view);
         }
         let activity = self.activity();
-        self.dumps.note_sighting(view, server, activity, &entries);
+        self.dumps.note_sighting(view, server, activity, self.cluster.now(), &entries);
         let Some(evidence) = &self.evidence else { return };
         let operations = evidence.operations();
-        let acknowledged = operations.iter().rev().filter(|call| call.succeeded().is_some());
-        let writes = acknowledged.filter_map(|call| Some((call.operation().key(), call.written()?)));
-        for (key, value) in writes.take(MAX_SEARCHED_WRITES) {
+        for (key, value) in latest_writes(&operations).take(MAX_SEARCHED_WRITES) {
             let (key, value) = (key.to_string(), value.to_string());
             if entries.iter().any(|entry| names_write(entry, &key, &value)) {
                 self.dumps.naming.insert(view);
@@ -180,6 +191,15 @@ impl System {
             }
         }
     }
+}
+
+/// Returns the keys and values of the acknowledged writes that no other one has followed, the latest first.
+fn latest_writes(calls: &[Call]) -> impl Iterator<Item = (&Value, &Value)> {
+    let mut last_begun = BTreeMap::new();
+    calls.iter().rev().filter_map(move |call| {
+        let (key, value, ended) = (call.operation().key(), call.written()?, call.succeeded()?);
+        (*last_begun.entry(key).or_insert(call.begun) < ended).then_some((key, value))
+    })
 }
 
 /// Returns whether an entry has a key, and after it a value.
@@ -216,9 +236,21 @@ mod tests {
             [(s1, 2, "b", true), (s1, 2, "a", false), (s1, 0, "b", false), (s2, 2, "b", false)]
         {
             let mut facts = DumpFacts::default();
-            facts.note_sighting(DumpKind::Chain, s1, 0, "a");
-            facts.note_sighting(DumpKind::Chain, server, position, content);
+            facts.note_sighting(DumpKind::Chain, s1, 0, Time(0), "a");
+            facts.note_sighting(DumpKind::Chain, server, position, Time(0), content);
             assert_eq!(facts.is_proven(DumpKind::Chain), is_proof, "{server} {position} {content}");
+        }
+    }
+
+    #[test]
+    fn a_store_that_changes_all_the_time_proves_nothing() {
+        for (contents, is_proof) in [(["a", "b", "b"], true), (["a", "b", "c"], false)] {
+            let mut facts = DumpFacts::default();
+            for (second, content) in (0..).zip(contents) {
+                let at = Time(0) + Span::seconds(second);
+                facts.note_sighting(DumpKind::Store, NodeName::server(1), second.min(1), at, content);
+            }
+            assert_eq!(facts.is_proven(DumpKind::Store), is_proof, "{contents:?}");
         }
     }
 }

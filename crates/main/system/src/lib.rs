@@ -38,7 +38,7 @@ pub use client::{SystemClient, Timekeeper};
 pub use client_links::ClientLinks;
 pub use convergence::{Component, Stabilized};
 pub use differences::{blocks, differing_blocks, differing_keys};
-pub use dump_facts::{Doubt, DumpFacts, DumpKind};
+pub use dump_facts::{Doubt, DumpFacts, DumpKind, STEADY_TIME};
 pub use evidence::{Evidence, RunNotes};
 pub use inspection::{Inspected, StoreEntries, describe_block, first_lines, group_equal, names, quoted};
 pub use node_commands::{

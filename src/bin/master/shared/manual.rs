@@ -43,7 +43,7 @@ const PARTS: [(&str, &[Page]); 7] = [
     (
         "Reference",
         pages!("reference":
-            "formats" "node-protocol" "histories" "glossary" "performance" "upgrading"),
+            "findings" "formats" "node-protocol" "histories" "glossary" "performance" "upgrading"),
     ),
 ];
 

@@ -199,6 +199,9 @@ fn run_parsed(
         recording.outcome.set(Some(outcome.clone()));
         if let Some(unanswered) = &outcome.unanswered {
             tell(format_args!("{UNANSWERED}{unanswered}"));
+            if arguments.strict {
+                tell("undecided: --strict needs a response to every operation; put `!` before one that must time out");
+            }
         }
         let findings = invocation.earlier_findings.iter().chain(outcome.findings()).cloned().collect();
         Ok(RunEnd { findings, stop: outcome.stop })

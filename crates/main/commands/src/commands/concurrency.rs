@@ -234,7 +234,7 @@ impl Command for When {
                       another step. With `dies`, COMMAND runs as soon as node A dies, whatever the cause. COMMAND must \
                       not advance virtual time. Client operations do advance it, so to use one as COMMAND, start it \
                       with `async`. To wait for one message and then for another, use a second `when` as COMMAND. To \
-                      crash a server in the middle of a step, use `crash S when sends TYPE to B`. A warning is printed \
+                      crash a server in the middle of a step, use `crash S when sends TYPE to B`. The run has a gap \
                       if the awaited message or death never occurs.",
             example: "when s1 sends write to s2: cut s1 s2",
             scripts: &[

@@ -68,7 +68,7 @@ impl Command for CreateConnection {
             details: "Under the gossip protocol, a client may be connected to several servers, and picks one for each \
                       operation. Under a consensus protocol, a client may use any server unless its connection to that \
                       server is broken. If A or B is a dead server, the command restores the link and prints a \
-                      warning, and the server stays dead.",
+                      note, and the server stays dead.",
             example: "createConnection s1 s2",
             scripts: &["cs380d/partition"],
             ..CommandInfo::default()

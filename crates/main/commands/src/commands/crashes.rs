@@ -66,7 +66,7 @@ impl Command for Crash {
                       before it sends that message. B is one node; with `to *`, or without `to B`, any \
                       recipient counts. The server may be repeated: `crash leader when leader sends append`. A crash with `after` or `when` is \
                       called a scheduled crash. If you schedule a crash for a dead server, the crash happens only \
-                      after the server has restarted. `off` cancels a scheduled crash. A warning is printed if a \
+                      after the server has restarted. `off` cancels a scheduled crash. The run has a gap if a \
                       scheduled crash never happens. See `master help manual faults` for how outputs are counted. A program \
                       under the supervisor has no outputs, but makes disk calls, such as writes, syncs and renames in its \
                       data directory. With `after N calls`, it makes N more calls, and crashes before the next one. With \

@@ -25,7 +25,7 @@ impl Command for MustFail {
             details: "A command fails if it returns an error such as ERR_KEY, times out, or cannot be applied. For \
                       example, you cannot kill a dead server or cut a link that is already cut. A command that names \
                       several servers fails unless it can be applied to all of them. `stabilize` fails if the servers \
-                      do not converge. When the command fails as expected, its output and its warning are suppressed. \
+                      do not converge. When the command fails as expected, its output and its message are suppressed. \
                       The result appears only in the transcript (the run's event log).\n\n\
                       `! verify CHECK` passes only if the check finds a violation, and `! verify all` if one of its \
                       checks does. If there is nothing to check, or a fault could explain the violation, the run is \

@@ -44,7 +44,7 @@ impl Command for MarkFaults {
                       are the checks. Outside a search, no faults are injected or healed, and `nemesis for TIME` is the \
                       same as `wait TIME`. In any run, the lines between `nemesis begin` and `nemesis end` are load: a \
                       line that is typed at a console does not wait for the program, and an `exec` that was started \
-                      in a period may fail, with a warning, if a period has had a fault before the command ended. \
+                      in a period may fail, with a note, if a period has had a fault before the command ended. \
                       `expect` and `must` remain checks. In the command of `exec`, `{nemesis.round}` is the number of \
                       the last `nemesis begin`, from 1. A sweep of calls repeats a period that uses it.",
             example: "nemesis for 10s",

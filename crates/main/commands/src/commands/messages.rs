@@ -105,7 +105,7 @@ impl Command for Release {
                       began arrive immediately. Messages sent during the hold start to cross the link at the release, \
                       and arrive after the link's delay. With TYPE, only messages of that type are released. If the \
                       `hold` command named no TYPE, you cannot release a single type: such a `release` only prints a \
-                      warning.",
+                      note.",
             example: "release s1 s2",
             scripts: &["network/what-is-held-is-released-in-order"],
             ..CommandInfo::default()

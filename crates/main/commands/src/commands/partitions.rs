@@ -37,7 +37,7 @@ impl Command for PartitionNodes {
         CommandInfo {
             name: "partition",
             summary: "Partition the network: cut the links between groups, and restore the links within each group.",
-            details: "Separate groups with `|`. If a server is not listed in any group, it is isolated and a warning \
+            details: "Separate groups with `|`. If a server is not listed in any group, it is isolated and a note \
                       is printed. A client that is not listed in any group keeps its links. Under a consensus \
                       protocol, such a client can reach the servers of every group. To confine a client to one group, \
                       list the client in that group: `partition s1 c1 | s2 s3 c2`. Instead of listing groups, you can \

@@ -22,7 +22,7 @@ impl Command for Pause {
                       timers and script commands) are queued. `resume` delivers them in order. Messages that the \
                       server has already sent still arrive, and its disk keeps working. `stabilize` ignores a paused \
                       server, and commands such as `printStore` show nothing for that server. `killServer` and `crash` \
-                      still work on a paused server, and discard the queued events. A warning is printed if nothing \
+                      still work on a paused server, and discard the queued events. A note is printed if nothing \
                       was queued for the server during the pause.",
             example: "pause s1",
             scripts: &["process/what-a-paused-server-is-sent-waits-until-it-is-resumed"],

@@ -251,7 +251,7 @@ impl Command for PrintStore {
                 summary: "Print this server's store, one `key:value` per line, sorted by key in byte order.",
             }],
             summary: "Print a server's store, one `key:value` per line, sorted by key in byte order.",
-            details: "For a dead or paused server, only a warning is printed.",
+            details: "For a dead or paused server, only a note is printed.",
             example: "printStore s1",
             ..CommandInfo::default()
         }

@@ -43,7 +43,7 @@ impl Command for SetClock {
                       fire later. For a program under the supervisor (a Maelstrom or `network=ip` program in virtual \
                       time), `jump` moves only the date, as under Linux: monotonic clocks and relative timers are \
                       unaffected, and the date can go back to 1970. If the change affects none of the node's timers \
-                      and the node never runs after the change, a warning reports that the change had no effect.",
+                      and the node never runs after the change, a note says that the change had no effect.",
             example: "clock s1 rate 1.5",
             scripts: &[
                 "process/a-fast-clock-asks-again-sooner-and-gives-up-sooner",
@@ -81,7 +81,7 @@ impl Command for SetDate {
                       such as 2030-01-31T12:00:00Z, in the years 1971 to 2199. A certificate is usually valid from the \
                       second at which it was made, so choose a later day. Only programs under the supervisor \
                       (Maelstrom and `network=ip` programs in virtual time) have this date. Any other server causes a \
-                      warning.",
+                      gap.",
             example: "date 2030-01-31",
             ..CommandInfo::default()
         }
@@ -89,7 +89,7 @@ impl Command for SetDate {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         experiment.cluster_mut().set_start_date(self.date);
-        experiment.settings_mut().date_line = Some(statement.place.line);
+        experiment.settings_mut().date_line = (!statement.is_optional).then_some(statement.place.line);
         Ok(())
     }
 }

@@ -13,9 +13,10 @@ mod lost_writes;
 mod negation;
 mod read_back;
 mod recovery;
+mod unchecked;
 
-pub use answers::check_remaining_responses;
 pub use dump_evidence::test_doubtful_dumps;
+pub use unchecked::check_the_unchecked;
 
 use splitbrain_checker::consistency::{Guarantee, verdict_word};
 use splitbrain_checker::workload::has_only_failed_reads;

@@ -1,9 +1,9 @@
 //! Judges the responses to clients that no command of the script has checked.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use splitbrain_checker::consistency::{Budget, Guarantee, HistoryVerdict, Question, judge, judge_sessions};
+use splitbrain_checker::consistency::{Budget, HistoryVerdict, Question, judge, judge_sessions};
 use splitbrain_checker::history::Call;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::store::Operation;
@@ -14,6 +14,17 @@ use splitbrain_protocols::Consistency;
 const MAX_BUDGET_CHECKS: u32 = 25;
 /// The memory that the search may use, in bytes.
 const BYTES: usize = 1 << 26;
+
+/// A command or a typed line, which may have written what the history does not show.
+#[derive(Clone, Copy, Debug)]
+pub struct OtherWriter {
+    /// The position in the history at which it began.
+    pub position: u64,
+    pub line: usize,
+    pub is_optional: bool,
+    /// Whether it may still write after its line has ended.
+    pub outlasts_line: bool,
+}
 
 /// A property of the responses to clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,36 +57,56 @@ impl ResponseCheck {
     }
 
     /// Returns the forbidden responses, if there are any. A violation that takes long to find is not found.
-    pub fn find_violation(self, calls: &[Call]) -> Option<HistoryVerdict> {
-        let judged = match self {
-            Self::Linearizable => check_own_keys(calls, Guarantee::Linearizable),
-            Self::Sequential => check_own_keys(calls, Guarantee::Sequential),
-            Self::Sessions => judge_sessions(calls),
-        };
-        (judged.verdict == Verdict::Failed).then_some(judged)
+    /// `has_other_writers` says whether the history may lack writes.
+    pub fn find_violation(self, calls: &[Call], has_other_writers: bool) -> Option<HistoryVerdict> {
+        let is_violation = |judged: &HistoryVerdict| judged.verdict == Verdict::Failed;
+        if self == Self::Sessions {
+            return Some(judge_sessions(calls)).filter(is_violation);
+        }
+        let mut keys = by_key(calls);
+        keys.retain(|calls| !has_foreign_value(calls, has_other_writers));
+        // Each key has a budget of its own, so that a hard one hides no other.
+        keys.iter().map(|calls| judge_within_budget(calls)).find(is_violation)
     }
 }
 
-/// Judges only keys whose values were all written in this run. A user's server may have values from before.
-fn check_own_keys(calls: &[Call], guarantee: Guarantee) -> HistoryVerdict {
+/// Returns the operations of each key, in their order.
+pub fn by_key(calls: &[Call]) -> Vec<Vec<Call>> {
+    let mut keys: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for call in calls {
+        keys.entry(call.operation().key()).or_default().push(call.clone());
+    }
+    keys.into_values().collect()
+}
+
+/// Returns whether a key has had a value that the history does not explain, and need not: one from before the run, or
+/// one from another writer.
+fn has_foreign_value(calls: &[Call], has_other_writers: bool) -> bool {
     // Values of refused writes count as written: whether such a value may be read is for the checker to decide.
-    let written: BTreeSet<_> =
-        calls.iter().filter_map(|call| Some((call.operation().key(), call.written()?))).collect();
-    let is_foreign = |call: &&Call| {
+    let mut first_writes = BTreeMap::new();
+    for call in calls {
+        if let Some(value) = call.written() {
+            first_writes.entry(value).or_insert(call.begun);
+        }
+    }
+    let overwritten_at = calls.iter().filter(|call| call.written().is_some()).filter_map(Call::succeeded).min();
+    calls.iter().any(|call| {
         let seen = match call.operation() {
             Operation::Cas { from, .. } => call.succeeded().map(|_| from),
-            _ => call.found(),
+            Operation::Get { .. } | Operation::Put { .. } => call.found(),
         };
-        seen.is_some_and(|value| !written.contains(&(call.operation().key(), value)))
-    };
-    let foreign: BTreeSet<_> = calls.iter().filter(is_foreign).map(|call| call.operation().key()).collect();
-    let own: Vec<_> = calls.iter().filter(|call| !foreign.contains(call.operation().key())).cloned().collect();
+        let is_unwritten = |value| first_writes.get(value).is_none_or(|begun| Some(*begun) > call.ended);
+        let may_be_foreign = has_other_writers || overwritten_at.is_none_or(|at| call.begun < at);
+        may_be_foreign && seen.is_some_and(is_unwritten)
+    })
+}
+
+fn judge_within_budget(calls: &[Call]) -> HistoryVerdict {
     let budget_checks = Cell::new(0);
     let is_over = || {
         budget_checks.set(budget_checks.get() + 1);
         budget_checks.get() > MAX_BUDGET_CHECKS
     };
-    let judged =
-        judge(&own, &Question { guarantee, ..Question::default() }, &Budget { bytes: BYTES, is_over: &is_over });
+    let judged = judge(calls, &Question::default(), &Budget { bytes: BYTES, is_over: &is_over });
     judged.expect("all of these are operations on keys")
 }

@@ -72,9 +72,6 @@ fn a_check_of_responses_covers_only_the_history_so_far() {
     judge.note_checked_responses(5);
     assert!(judge.has_checked_responses(5));
     assert!(!judge.has_checked_responses(6));
-    judge.exempt_responses();
-    judge.note_checked_responses(7);
-    assert!(judge.has_checked_responses(8));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use splitbrain_system::names;
 
 use crate::commands::concurrency::{end_operations, run_block};
 use crate::commands::health::recover_from_intercepts;
-use crate::commands::verification::{check_remaining_responses, test_doubtful_dumps};
+use crate::commands::verification::{check_the_unchecked, test_doubtful_dumps};
 use crate::commands::workloads::finish_workload;
 use crate::execution::{await_compared_outputs, await_consoles, report_held_exits, wait};
 use crate::final_gaps::report_final_gaps;
@@ -39,8 +39,9 @@ impl Runner {
         report_final_gaps(experiment)?;
         experiment.report_remaining_hints()?;
         warn_of_unanswered_init(experiment)?;
+        experiment.report_refused_writes()?;
         experiment.report_last_gaps()?;
-        check_remaining_responses(experiment)?;
+        check_the_unchecked(experiment)?;
         if experiment.judge().failures().is_empty() {
             let truncated = experiment.client().check_ends_of_dumps()?;
             experiment.report_all(truncated)?;

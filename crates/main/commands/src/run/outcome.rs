@@ -10,7 +10,7 @@ use splitbrain_core::finding::{Finding, Severity, VerdictPolicy, decide};
 use splitbrain_core::trace::{Event, StopReason};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
 
-use crate::commands::verification::check_remaining_responses;
+use crate::commands::verification::check_the_unchecked;
 use crate::commands::workloads::check_so_far;
 use crate::judge::{ScriptFailure, UnansweredOperations};
 use crate::run::Runner;
@@ -94,7 +94,7 @@ impl Runner {
         }
         // This comes first, because a sanitizer report that the error quotes needs no failure of its own.
         let stopped = result.as_ref().err().map(|error| self.explain(error));
-        if matches!(result, Err(RunError::Limit(_) | RunError::Node(_))) {
+        if matches!(result, Err(RunError::Limit(_) | RunError::Node(_) | RunError::Interrupted)) {
             let _ = self.judge_history_so_far();
         }
         let _ = self.experiment.report_last_gaps();
@@ -142,7 +142,7 @@ impl Runner {
     fn judge_history_so_far(&mut self) -> Result<(), RunError> {
         // The command that was interrupted may be one that must fail.
         self.experiment.on_behalf_of(None, |experiment| {
-            check_remaining_responses(experiment)?;
+            check_the_unchecked(experiment)?;
             if experiment.workloads().running.as_ref().is_some_and(|run| !run.workload.measures_the_end()) {
                 check_so_far(experiment)?;
             }

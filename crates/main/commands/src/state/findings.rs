@@ -92,13 +92,18 @@ impl Experiment {
     /// Reports that the operation in this line has failed as `what` says, unless the script expects that or a fault can
     /// explain it.
     pub fn report_unless_explained(&mut self, what: &str, line: usize, is_optional: bool) -> Result<(), RunError> {
-        let lacks_members = self.system.members().len() > self.system.joined_servers().len();
-        let is_required = self.expects_failure() || self.reports.expects_success;
-        if is_required || self.faults.last_change.is_some() || lacks_members || self.has_active_fault() {
+        if self.is_failure_explained() {
             return Ok(());
         }
         let message = format!("{what}, although no fault had been injected; if it is meant to fail, put `!` before it");
         self.report(Finding::new(Code::FailedWithoutFault, message).at(line).excused_if(is_optional))
+    }
+
+    /// Returns whether the script says what to expect of an operation, or a fault can explain that it fails.
+    pub(super) fn is_failure_explained(&self) -> bool {
+        let lacks_members = self.system.members().len() > self.system.joined_servers().len();
+        let is_required = self.expects_failure() || self.reports.expects_success;
+        is_required || self.faults.last_change.is_some() || lacks_members || self.has_active_fault()
     }
 
     fn report_placed(&mut self, finding: Finding, details: &str, explanation: &[String]) -> Result<(), RunError> {

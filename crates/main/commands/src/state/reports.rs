@@ -157,12 +157,13 @@ impl Experiment {
         let expected_failure = self.reports.expected_failure.take();
         let has_failed = self.reports.has_failed;
         let is_optional = std::mem::take(&mut self.reports.is_optional);
-        // After an error the other command stays the current one, so that the message names it.
-        let result = act(self)?;
-        self.set_current(interrupted);
+        let result = act(self);
         self.reports.expected_failure = expected_failure;
         self.reports.has_failed = has_failed;
         self.reports.is_optional = is_optional;
+        // After an error the other command stays the current one, so that the message names it.
+        let result = result?;
+        self.set_current(interrupted);
         Ok(result)
     }
 
@@ -558,16 +559,29 @@ impl Experiment {
         if !completion.is_answered() {
             self.note_unanswered(command.line);
         }
-        let result = match error.code {
-            _ if command.is_expected_to_time_out => return Ok(()),
-            ErrorCode::TIMEOUT => "got no response".to_owned(),
-            // These are the results of a sound store, or of the script's own connections.
-            ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED | ErrorCode::NO_SERVER => return Ok(()),
-            _ if command.is_get() => return Ok(()),
-            code => format!("failed with {}", code.err_name()),
-        };
-        let what = format!("`{}` {result}", quoted(&command.text));
-        self.report_unless_explained(&what, command.line, command.is_optional)
+        // These are the results of a sound store, or of the script's own connections.
+        let is_result =
+            matches!(error.code, ErrorCode::KEY_DOES_NOT_EXIST | ErrorCode::PRECONDITION_FAILED | ErrorCode::NO_SERVER);
+        if is_result || command.is_expected_to_time_out || command.is_get() && completion.is_answered() {
+            return Ok(());
+        }
+        let text = quoted(&command.text);
+        if !error.code.is_definite() {
+            return self.report_unless_explained(&format!("`{text}` has no result"), command.line, command.is_optional);
+        }
+        // A sound store may refuse some writes, for example in a conflict.
+        if !self.is_failure_explained() {
+            let message = format!("`{text}` was refused before any fault, and no write has succeeded");
+            let gap = Finding::new(Code::NoWriteAccepted, message).at(command.line);
+            self.judge.note_refusal(gap.excused_if(command.is_optional));
+        }
+        Ok(())
+    }
+
+    /// At the end of a run, reports a gap if the servers have refused all writes.
+    pub fn report_refused_writes(&mut self) -> Result<(), RunError> {
+        let gap = self.judge.take_refusal().filter(|_| !self.system.has_acknowledged_write());
+        self.report_all(gap)
     }
 
     /// Counts a request of this line that was not answered in time, unless it must fail.

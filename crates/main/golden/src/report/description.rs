@@ -129,7 +129,7 @@ pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
         (Verdict::Undecided, 0) if skipped == summary.cases && skipped > 0 => {
             format!("✗ {cases} skipped, so nothing was tested")
         }
-        (Verdict::Undecided, 0) => "✗ Undecided: see the warnings".to_owned(),
+        (Verdict::Undecided, 0) => "✗ Undecided: see the gaps".to_owned(),
         (Verdict::Passed, _) => format!("✓ {cases} passed"),
         (_, 0) if summary.unreferenced.is_empty() => format!("✗ Failed: {DENIED_WARNINGS}"),
         (_, 0) => format!("✗ {}", unreferenced_count(summary)),

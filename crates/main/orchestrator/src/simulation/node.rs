@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use nix::sys::signal::Signal;
 use splitbrain_core::base::{Incarnation, NodeName, Time};
@@ -24,7 +25,17 @@ use crate::hosts::{
 use crate::node_spec::ServerProgram;
 use crate::queue::EventKey;
 use crate::runtime::{Capabilities, Runtime};
-use crate::simulation::process_crashes::ProcessCrashes;
+
+/// The crashes of one incarnation.
+#[derive(Default)]
+pub(super) struct ProcessCrashes {
+    /// The signals that have not been judged yet.
+    pub pending: Vec<i32>,
+    /// The signals that have failed the run.
+    pub reported: BTreeSet<Signal>,
+    /// Whether the script has sent a crash signal. A supervisor knows that for each process instead.
+    pub is_provoked: bool,
+}
 
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.
 #[derive(Default)]

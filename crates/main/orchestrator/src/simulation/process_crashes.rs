@@ -5,8 +5,6 @@
 //!
 //! Deliberately missing: without a supervisor, the crashes that the exit status of the program does not show.
 
-use std::collections::BTreeSet;
-
 use nix::sys::signal::Signal;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::finding::{Code, Finding};
@@ -17,17 +15,6 @@ use crate::simulation::state::SimulatedCluster;
 
 /// A program may abort when a write fails, and gets `SIGBUS` for a mapped page that the disk cannot provide.
 const DISK_FAULT_SIGNALS: [Signal; 2] = [Signal::SIGABRT, Signal::SIGBUS];
-
-/// The crashes of one incarnation.
-#[derive(Default)]
-pub(super) struct ProcessCrashes {
-    /// The signals that have not been judged yet.
-    pub pending: Vec<i32>,
-    /// The signals that have failed the run.
-    pub reported: BTreeSet<Signal>,
-    /// Whether the script has sent a crash signal. A supervisor knows that for each process instead.
-    pub is_provoked: bool,
-}
 
 /// What the pending crashes of a node mean.
 #[derive(Default)]

@@ -284,8 +284,6 @@ codes! {
         ChecksSkipped = "checks-skipped",
         /// A check of responses has seen no read succeed.
         NoSuccessfulRead = "no-successful-read",
-        /// The state that a check has compared cannot show acknowledged writes.
-        DumpLacksWrites = "dump-lacks-writes",
         /// A snapshot has captured nothing.
         EmptySnapshot = "empty-snapshot",
         /// A name from `let` stands for no server.
@@ -330,6 +328,8 @@ codes! {
     }
 
     Undecided, Inconclusive, Script {
+        /// Responses violate the servers' promise, unless a command or a typed line has changed their key.
+        UnexplainedChange = "unexplained-change",
         /// A check could neither confirm nor rule out a violation.
         Inconclusive = "inconclusive",
         /// `verify all` could not read the written keys.
@@ -361,8 +361,6 @@ codes! {
     Undecided, NoEffect, Host {
         /// Stalls do not hold the processes of a command that write to one file.
         WritersNotHeld = "writers-not-held",
-        /// No fault of a search has had an effect.
-        NoFaultEffect = "no-fault-effect",
         /// A fault that `master maelstrom test --nemesis` names has occurred in no test.
         NemesisIdle = "nemesis-idle",
     }
@@ -471,7 +469,9 @@ codes! {
     }
 
     Miss, NoEvidence, Script {
-        /// An operation has timed out, or a write has failed, before any fault.
+        /// The servers have refused a write before any fault, and have acknowledged none.
+        NoWriteAccepted = "no-write-accepted",
+        /// An operation has timed out, or a write has an unknown result, before any fault.
         FailedWithoutFault = "failed-without-fault",
         /// A server has not responded to the request with which a workload begins.
         NoResponse = "no-response",
@@ -497,6 +497,11 @@ codes! {
         InstantNotAnswered = "instant-not-answered",
         /// The command after `!` has failed only because its node is dead.
         ExecDidNotRun = "exec-did-not-run",
+    }
+
+    Miss, Inconclusive, Script {
+        /// The state that servers show has nothing of the acknowledged writes.
+        DumpLacksWrites = "dump-lacks-writes",
     }
 
     Miss, NoEvidence, Host {
@@ -538,6 +543,8 @@ codes! {
     }
 
     Warning, NoEffect, Host {
+        /// No fault of a search has had an effect.
+        NoFaultEffect = "no-fault-effect",
         /// No server of a search has changed anything in its data directory.
         IdleDisks = "idle-disks",
         /// The load of a search has left its faults too little time.

@@ -6,7 +6,7 @@
 //!
 //! To add a finding, add a row to `codes.rs`, and pass a [`Finding`] to `Experiment::report` of splitbrain-commands.
 //!
-//! Deliberately missing: a way to take a finding back, or to change a verdict after [`decide`].
+//! Deliberately missing: a way to change a verdict after [`decide`].
 
 mod codes;
 mod decision;
@@ -128,7 +128,7 @@ impl Finding {
     /// Returns whether `may` before its line makes this a note.
     #[must_use]
     pub fn may_be_excused(&self) -> bool {
-        self.code.info().class == FindingClass::Miss
+        self.code.info().class == FindingClass::Miss && self.kind != GapKind::Inconclusive
             || matches!(self.kind, GapKind::NoEffect | GapKind::NoEvidence | GapKind::StaleStall)
     }
 

@@ -57,7 +57,7 @@ pub fn can_follow_from_faults(gap: &Finding) -> bool {
     match gap.code.info().class {
         FindingClass::Miss => gap.may_be_excused(),
         FindingClass::Note | FindingClass::Warning => gap.may_be_excused() || gap.kind == GapKind::Other,
-        FindingClass::Undecided => matches!(gap.code, Code::CallNeverCame | Code::StallMissed | Code::NoFaultEffect),
+        FindingClass::Undecided => matches!(gap.code, Code::CallNeverCame | Code::StallMissed),
         FindingClass::LostOutput | FindingClass::Distortion | FindingClass::Failure => false,
     }
 }
@@ -118,7 +118,8 @@ impl SearchGap {
         let code = (command.is_none() || gap.severity == Severity::Warning).then_some(gap.code);
         let needs_words = command.is_none() && gap.severity == Severity::Warning;
         let words = needs_words.then(|| gap.message.replace(|it: char| it.is_ascii_digit(), ""));
-        (Reverse(gap.severity), gap.kind, can_follow_from_faults(gap), command, code, words)
+        let kind = (command.is_none() || !can_follow_from_faults(gap)).then_some(gap.kind);
+        (Reverse(gap.severity), kind, can_follow_from_faults(gap), command, code, words)
     }
 }
 
@@ -234,7 +235,7 @@ mod tests {
             (Code::RoleWithoutLeader, 10, Some(Undecided)),
             (Code::CallNeverCame, 9, None),
             (Code::NoFaultEffect, 9, None),
-            (Code::NoFaultEffect, 10, Some(Undecided)),
+            (Code::NoFaultEffect, 10, Some(Warning)),
             (Code::HostFallback, 1, Some(Warning)),
             (Code::NothingToCheck, 5, Some(Warning)),
             (Code::NothingToCheck, 6, Some(Undecided)),

@@ -12,7 +12,7 @@
 //! skipped, and named in the outcome of the run.
 
 use splitbrain_core::base::{Verdict, counted};
-use splitbrain_core::finding::{Code, Finding, GapKind};
+use splitbrain_core::finding::{Code, Finding, GapKind, Severity};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
 use splitbrain_system::{DumpKind, Evidence};
@@ -91,7 +91,7 @@ pub(super) fn check_everything<'p>(
     evidence: &'p Evidence,
     handler: &'p mut ResultHandler<'p>,
 ) -> Result<Summary, RunError> {
-    let earlier_failures = experiment.judge().failures().len();
+    let earlier_problems = count_problems(experiment);
     let position = evidence.position();
     let mut procedure = Procedure {
         evidence,
@@ -109,9 +109,14 @@ pub(super) fn check_everything<'p>(
         procedure.examine_final_state(experiment)?;
     }
     procedure.judge_again(experiment, position)?;
-    // A server may have exited meanwhile, or a dump may have failed.
-    procedure.summary.has_problem |= experiment.judge().failures().len() > earlier_failures;
+    // A server may have exited meanwhile, a dump may have failed, or the recovery may have cancelled a fault.
+    procedure.summary.has_problem |= count_problems(experiment) > earlier_problems;
     procedure.finish(experiment)
+}
+
+/// Returns how many findings keep the run from passing.
+fn count_problems(experiment: &Experiment) -> usize {
+    experiment.judge().findings().filter(|finding| finding.severity >= Severity::Undecided).count()
 }
 
 impl Procedure<'_> {
@@ -159,9 +164,12 @@ impl Procedure<'_> {
         if !self.summary.violated.is_empty() {
             return Ok(());
         }
-        for views in test_doubtful_dumps(experiment, self.occasion.is_last)? {
-            self.summary.has_problem = true;
-            self.held.retain(|(name, _)| !relies_on(name, &views));
+        // Later lines would see the write of this test, unless `progress` has written such keys anyway.
+        if self.occasion.is_last || self.has_held(PROGRESS) {
+            for views in test_doubtful_dumps(experiment, self.occasion.is_last)? {
+                self.summary.has_problem = true;
+                self.held.retain(|(name, _)| !relies_on(name, &views));
+            }
         }
         let result =
             if is_done { ReadBackResult::Confirmed } else { search.run(experiment, self.evidence, self.occasion)? };

@@ -12,7 +12,7 @@ use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_system::Evidence;
 
-use crate::commands::verification::{LINEARIZABLE, PropertyOutcome, PropertyViolation, RunCheck, conclude};
+use crate::commands::verification::{LINEARIZABLE, PropertyOutcome, PropertyViolation, RunCheck};
 use crate::judge::ResponseCheck;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
@@ -85,36 +85,11 @@ pub(super) fn note_coverage(experiment: &mut Experiment, evidence: &Evidence, na
     let implies_promise_is_broken = name == promised.name() || promised == ResponseCheck::Linearizable;
     match outcome {
         PropertyOutcome::Violated(_) if ResponseCheck::named(name).is_some() && implies_promise_is_broken => {
-            experiment.judge_mut().exempt_responses();
+            experiment.judge_mut().note_wrong_response(evidence.position());
         }
         _ if name == promised.name() => experiment.judge_mut().note_checked_responses(evidence.position()),
         _ => {}
     }
-}
-
-/// Judges the responses that no command has checked, once a run has ended or stopped.
-pub fn check_remaining_responses(experiment: &mut Experiment) -> Result<(), RunError> {
-    let Some(evidence) = experiment.system().evidence().cloned() else { return Ok(()) };
-    let promised = ResponseCheck::promised_by(experiment.consistency());
-    let is_switched_off = experiment.settings().promises.get(promised.name()) == Some(&false);
-    // Servers with sockets promise only what `agreement consensus` says.
-    let is_unpromised = experiment.settings().is_sampled() && promised != ResponseCheck::Linearizable;
-    if is_switched_off || is_unpromised || experiment.judge().has_checked_responses(evidence.position()) {
-        return Ok(());
-    }
-    experiment.judge_mut().note_checked_responses(evidence.position());
-    let mut end = evidence.position();
-    if experiment.has_lost_disks() {
-        end = end.min(experiment.judge().disks_intact_at().number);
-    }
-    if experiment.settings().is_sampled() {
-        end = end.min(experiment.judge().history_whole_until());
-    }
-    let calls = history_until(&evidence.operations_outside_workloads(), end);
-    let Some(HistoryVerdict { text, problems, .. }) = promised.find_violation(&calls) else { return Ok(()) };
-    let kind = problems.first().and_then(|problem| problem.kind.clone());
-    let violation = PropertyViolation { text, problems, kind, precedes_damage: true };
-    experiment.on_behalf_of(None, |experiment| conclude(experiment, promised.name(), violation.into()))
 }
 
 /// Returns whether the script has damaged disks, and the history had already failed `check` before that.

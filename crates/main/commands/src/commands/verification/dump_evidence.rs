@@ -7,7 +7,7 @@
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::Completion;
 use splitbrain_orchestrator::RunError;
-use splitbrain_system::{Doubt, DumpKind, PollPauses};
+use splitbrain_system::{Doubt, DumpKind, PollPauses, STEADY_TIME};
 
 use crate::commands::operations::submit;
 use crate::commands::verification::recovery::{can_probe, next_probe, recover_for_good};
@@ -29,9 +29,9 @@ pub fn test_doubtful_dumps(experiment: &mut Experiment, may_end_faults: bool) ->
     }
     look_again(experiment, &mut doubts)?;
     let has_written = !doubts.is_empty() && write_probe(experiment)?;
-    let deadline = experiment.cluster().now() + experiment.system().convergence_limit();
+    let deadline = experiment.cluster().now() + experiment.system().convergence_limit() + STEADY_TIME.times(2);
     let mut pauses = PollPauses::default();
-    while has_written && !doubts.is_empty() && experiment.cluster().now() < deadline {
+    while !doubts.is_empty() && experiment.cluster().now() < deadline {
         wait(experiment, pauses.next(experiment.cluster().now(), deadline))?;
         look_again(experiment, &mut doubts)?;
     }
@@ -67,11 +67,12 @@ fn write_probe(experiment: &mut Experiment) -> Result<bool, RunError> {
 
 fn describe(doubt: &Doubt, has_written: bool) -> Finding {
     let views: Vec<_> = doubt.views.iter().map(|view| view.word()).collect();
-    let test = if has_written { "and did not change with another one" } else { "and no client could write to test it" };
+    let test =
+        if has_written { "and does not change with writes alone" } else { "and no client could write to test it" };
     let message = format!(
         "the {} that the servers show has nothing of any acknowledged write, {test}; correct how the state is read",
         views.join(" or ")
     );
     let finding = views.iter().fold(Finding::new(Code::DumpLacksWrites, message), Finding::about);
-    finding.at(doubt.line).excused_if(doubt.is_optional)
+    finding.at(doubt.line)
 }

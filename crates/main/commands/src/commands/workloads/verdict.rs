@@ -197,7 +197,7 @@ fn remaining_faults(experiment: &Experiment, run: &WorkloadRun) -> Vec<String> {
     causes
 }
 
-/// Returns a gap if a workload that is valid proves little. It is not an event, so that transcripts do not depend on it.
+/// Returns a gap if a workload that is valid proves little.
 fn too_few_requests(run: &WorkloadRun, writes: WriteEvidence) -> Option<Finding> {
     let what = if run.operations.iter().all(|call| call.is_last) {
         "sent only its final requests"
