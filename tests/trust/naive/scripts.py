@@ -69,7 +69,7 @@ class Generator:
         self.lines: list[str] = []
         self.values: dict[str, list[str]] = {key: [] for key in self.keys}
         self.write_count = 0
-        self.pending: dict[str, str] = {}
+        self.pending: list[str] = []
         self.homes = {client: setup.servers[index % len(setup.servers)] for index, client in enumerate(setup.clients)}
         self.disconnected: set[str] = set()
 
@@ -138,11 +138,11 @@ class Generator:
 
     def add_async(self, client: str) -> None:
         name = f"job{len(self.lines)}"
-        self.pending[name] = client
+        self.pending.append(name)
         self.add(f"async {name} = {self.operation(client)}")
 
     def await_pending(self) -> None:
-        for name, client in self.pending.items():
+        for name in self.pending:
             self.add(f"await {name}")
         self.pending.clear()
 
