@@ -239,14 +239,14 @@ impl SimulatedCluster {
                 Observation::PausedThread(thread) => self.conduct.note_paused_thread(name, thread),
                 Observation::FoundLoop(found) => self.note_found_loop(name, found)?,
                 Observation::Assertion(report) => {
-                    self.unreported_failures.extend(self.assertions.note(name, self.now, report))
+                    self.unreported_failures.extend(self.assertions.note(name, self.now, report));
                 }
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
                 Observation::LossRead(file) => self.conduct.note_loss_read(name, file),
                 Observation::Crash(signal) => self.node(name).crashes.pending.push(signal),
                 Observation::Gap(gap) if gap.code == Code::FilesSurviveWipe => {
-                    self.unreported_gaps.push(self.at_last_wipe(name, gap))
+                    self.unreported_gaps.push(self.at_last_wipe(name, gap));
                 }
                 Observation::Gap(gap) => self.unreported_gaps.push(gap),
             }

@@ -28,7 +28,7 @@ pub struct ScheduleFailure {
     /// What tells it from others of its kind, and what else may explain it.
     pub details: Box<FailureDetails>,
     /// What its exact ID covers besides its ID.
-    pub values: String,
+    pub values: Box<str>,
     /// In a sweep, the calls whose faults lead to it.
     pub calls: BTreeSet<String>,
 }
@@ -77,7 +77,7 @@ impl ScheduleFailure {
             text,
             is_debuggable: false,
             details: Box::default(),
-            values: String::new(),
+            values: Box::default(),
             calls: BTreeSet::new(),
         }
     }
@@ -171,7 +171,7 @@ impl ScheduleFailure {
             values = values_of(&failed.finding);
             details.verbatim.clone_from(&failed.finding.message);
         }
-        Self { details, values, ..Self::new(cause, &failed.finding.identifier(), text) }
+        Self { details, values: values.into(), ..Self::new(cause, &failed.finding.identifier(), text) }
     }
 
     /// Returns why a run did not pass: what stopped it, or else its first failed check.

@@ -220,7 +220,7 @@ impl ScheduleChecks {
 }
 
 /// The script of a run that has failed, and its failure.
-pub(super) type FailedScript = (Box<Plan>, ScheduleFailure);
+pub(super) type FailedScript = (Box<Plan>, Box<ScheduleFailure>);
 
 impl ScopeSubject<'_> {
     pub(super) fn has_consensus(&self) -> bool {
@@ -256,7 +256,7 @@ impl ScopeSubject<'_> {
         };
         let watch = |found: &FirstFailure| ServerInvariant::watch(self.invariants, found);
         let (plan, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        failure.map_or(Ok(checks), |failure| Err((Box::new(plan), failure)))
+        failure.map_or(Ok(checks), |failure| Err((Box::new(plan), Box::new(failure))))
     }
 
     /// Executes a script as a user would, with the invariants.
@@ -288,7 +288,7 @@ impl ScopeSubject<'_> {
         };
         let watch = |_: &FirstFailure| Some(Box::new(recorder.clone()) as Box<dyn Observer>);
         let (plan, failure) = drive_schedule(&mut driver, self.servers, self.interruption, &watch);
-        failure.map_or(Ok(result), |failure| Err((Box::new(plan), failure)))
+        failure.map_or(Ok(result), |failure| Err((Box::new(plan), Box::new(failure))))
     }
 
     /// Returns what a node is like now.

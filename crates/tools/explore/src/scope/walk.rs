@@ -64,7 +64,7 @@ pub fn search_scope(search: &ScopeSearch<'_>) -> (ScopeOutcome, CheckCounts) {
             ScopeEnd::Incomplete(failure.text)
         }
         Err(Halt::Failed((plan, failure))) => {
-            let found = Counterexample::new(1, *plan, failure);
+            let found = Counterexample::new(1, *plan, *failure);
             let subject = search.subject;
             let is_over = || subject.interruption.early_end().is_some();
             let run = |plan: &Plan| if is_over() { None } else { subject.run(plan) };
