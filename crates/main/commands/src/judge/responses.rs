@@ -61,13 +61,30 @@ impl ResponseCheck {
     pub fn find_violation(self, calls: &[Call], has_other_writers: bool) -> Option<HistoryVerdict> {
         let is_violation = |judged: &HistoryVerdict| judged.verdict == Verdict::Failed;
         if self == Self::Sessions {
-            return Some(judge_sessions(calls)).filter(is_violation);
+            return Some(judge_sessions(&with_known_order(calls))).filter(is_violation);
         }
         let mut keys = by_key(calls);
         keys.retain(|calls| !has_foreign_value(calls, has_other_writers));
         // Each key has a budget of its own, so that a hard one hides no other.
         keys.iter().map(|calls| judge_within_budget(calls)).find(is_violation)
     }
+}
+
+/// Returns the operations whose order the servers can keep. Without stamps, nothing tells a server what a client has done
+/// at another one, so only the keys that each client has used at a single server remain.
+fn with_known_order(calls: &[Call]) -> Vec<Call> {
+    if calls.iter().any(|call| call.stamp().is_some()) {
+        return calls.to_vec();
+    }
+    let has_one_server_per_client = |calls: &Vec<Call>| {
+        let mut servers = BTreeMap::new();
+        calls
+            .iter()
+            .all(|call| call.server.is_none_or(|server| *servers.entry(call.client).or_insert(server) == server))
+    };
+    let mut kept: Vec<_> = by_key(calls).into_iter().filter(has_one_server_per_client).flatten().collect();
+    kept.sort_by_key(|call| call.begun);
+    kept
 }
 
 /// Returns the operations of each key, in their order.

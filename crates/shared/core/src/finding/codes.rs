@@ -48,6 +48,7 @@ macro_rules! codes {
             pub const ALL: &[Self] = &[$($(Self::$variant,)*)*];
 
             /// Returns the row of the code.
+            #[doc(hidden)]
             #[must_use]
             pub const fn info(self) -> &'static CodeInfo {
                 match self {

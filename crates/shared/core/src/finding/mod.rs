@@ -133,6 +133,7 @@ impl Finding {
     }
 
     /// Returns the finding with the severity that it has if these parts of the run rely on it. A note stays one.
+    #[doc(hidden)]
     #[must_use]
     pub fn weighed(self, reliance: Reliance) -> Self {
         if self.severity == Severity::Note {

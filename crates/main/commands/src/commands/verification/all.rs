@@ -15,7 +15,7 @@ use splitbrain_core::base::{Verdict, counted};
 use splitbrain_core::finding::{Code, Finding, GapKind, Severity};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_protocols::Consistency;
-use splitbrain_system::{DumpKind, Evidence};
+use splitbrain_system::{DumpKind, Evidence, Inspected};
 
 use crate::commands::verification::answers::{judge_later_responses, warn_of_failed_reads};
 use crate::commands::verification::chains::find_late_fork;
@@ -26,6 +26,7 @@ use crate::commands::verification::{
     ALL, CHAINS, DURABLE, LEADERS, LINEARIZABLE, MESSAGES, PropertyOutcome, RunCheck, SESSIONS, conclude,
     promised_checks, verdict_line,
 };
+use crate::dump_reliance::rely_on_dumps;
 use crate::judge::{CheckOutcome, Examined, UndecidedCause};
 use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram};
@@ -114,6 +115,22 @@ pub(super) fn check_everything<'p>(
     procedure.finish(experiment)
 }
 
+/// Notes that `verify all` relies on the stores of servers that implement `inspect`. Only they show what a server holds
+/// that serves no read. The comparison of servers with sockets has noted that itself.
+fn doubt_inspected_stores(experiment: &mut Experiment) -> Result<(), RunError> {
+    let is_program = matches!(experiment.settings().server_program, ServerProgram::User(_));
+    if !is_program || experiment.settings().is_sampled() || !may_expect_recovery(experiment) {
+        return Ok(());
+    }
+    let mut servers = experiment.system().replicas();
+    servers.retain(|server| experiment.cluster().is_running(*server));
+    let stores = experiment.client().read_stores(&servers)?;
+    if stores.iter().any(|(_, store)| matches!(store, Inspected::Shown(_))) {
+        rely_on_dumps(experiment, &[DumpKind::Store])?;
+    }
+    Ok(())
+}
+
 /// Returns how many findings keep the run from passing.
 fn count_problems(experiment: &Experiment) -> usize {
     experiment.judge().findings().filter(|finding| finding.severity >= Severity::Undecided).count()
@@ -164,6 +181,7 @@ impl Procedure<'_> {
         if !self.summary.violated.is_empty() {
             return Ok(());
         }
+        doubt_inspected_stores(experiment)?;
         // Later lines would see the write of this test, unless `progress` has written such keys anyway.
         if self.occasion.is_last || self.has_held(PROGRESS) {
             for views in test_doubtful_dumps(experiment, self.occasion.is_last)? {
