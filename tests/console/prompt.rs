@@ -226,7 +226,7 @@ fn a_terminal_shows_a_warning_once() {
         ("master a.txt", 1, 0),
         // The transcript itself has only the code.
         ("master -v a.txt > out", 1, 0),
-        ("master -v a.txt 2> out", 1, 1),
+        ("master -v a.txt 2> out", 0, 1),
         ("master -v a.txt > out 2>&1", 0, 1),
     ];
     for (command, shown, written) in staggered(cases, 2, 0) {

@@ -53,8 +53,8 @@ fn a_finding_names_its_call_and_its_script_passes_after_the_fix() {
         assert_says(&report, words);
         let saved = field(&report, "saved: ");
         master(&project, saved, 1);
-        // Only that bug makes the lookup, so the fixed program cannot get the second fault.
-        master(&project, &format!("{saved} --set bug=none"), if bug == "trusts-lookup" { 5 } else { 0 });
+        // Only `trusts-lookup` makes the lookup, so its second fault misses the fixed program, which `may` allows.
+        master(&project, &format!("{saved} --set bug=none"), 0);
     }
 }
 

@@ -74,10 +74,11 @@ fn expectations_alone_check_nothing_where_a_script_has_none() {
     folder.write(GOLDEN, "# expectations only\n");
     let output = folder.test(&[]);
     assert!(output.code == 1 && output.out.contains(sentence) && !output.out.contains("accept: "), "{}", output.out);
-    let checks = ["expect alive 0\n", "! get 1 b\n", "stabilize\n"];
-    for check in checks.into_iter().step_by(one_of(3)) {
+    // `stabilize` is an expectation too, but has no second server to compare here.
+    let checks = [("expect alive 0\n", 0), ("! get 1 b\n", 0), ("stabilize\n", 5)];
+    for (check, code) in checks.into_iter().step_by(one_of(3)) {
         folder.write("scripts/a.txt", format!("{SMALL}{check}"));
-        assert_eq!(folder.test(&[]).code, 0, "{check}");
+        assert_eq!(folder.test(&[]).code, code, "{check}");
     }
 }
 

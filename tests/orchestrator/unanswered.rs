@@ -28,7 +28,7 @@ fn run_without_any_response_ends_with_a_warning() {
         "async a = put c1 x 2\nasync b = get c2 x\n",
         "async a = put c1 x 2\nasync b = get c2 x\nawait b\nawait a\n",
         // `expect not answered` excuses an operation, but a later `await` expects an answer again.
-        "async a = put c1 x 2\nexpect not answered a within 1s\nget c2 x\nawait a\n",
+        "async a = put c1 x 2\nexpect not answered a for 1s\nget c2 x\nawait a\n",
     ];
     for rest in cases.into_iter().step_by(one_of(5)) {
         let (last, codes) = last_line(rest);

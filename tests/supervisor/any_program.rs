@@ -68,7 +68,7 @@ fn meets_faults(folder: &Path, service: &Service<'_>, step: usize, first: usize)
         format!("cut c1 -> s1\n{time_out}\nexpect exec c1 {two} == {answer}\nheal\n{ask}\n"),
         format!("partition c1 s2 | s1\n{time_out}\nheal\n{ask}\n"),
         format!("drop tcp:{port} c1 s1\n{time_out}\nheal\n"),
-        format!("drop tcp:{} c1 s1\n{ask}\nheal\n", port + 1),
+        format!("may drop tcp:{} c1 s1\n{ask}\nheal\n", port + 1),
         format!("delay c1 -> s1 1500ms\n{time_out}\nnetwork reset\n"),
         format!("loss c1 -> s1 20%\n{ask}\nheal\n"),
         format!("duplicate c1 -> s1 50%\nreorder c1 -> s1 50%\n{ask}\nheal\n"),

@@ -84,7 +84,7 @@ fn assert_unedited(output: &str, named: &str) {
 fn messages_name_nodes_and_never_edit_data() {
     let cases = [
         ("exec s3 \"sh -c 'echo DATA; false'\"", "on db2 exited with code 1"),
-        ("! exec s3 \"sh -c 'echo DATA; false'\"", "at db2 ended with the exit code 1"),
+        ("! exec s3 \"sh -c 'echo DATA; false'\"", "exec-failed db2 "),
         ("! exec s2,s3 \"echo DATA\"", "db2: BEGIN"),
         ("expect exec s2,s3 \"echo DATA\" == x \"DATA\"", "END\" on db1"),
         ("expect exec s3 \"sh -c 'echo \\\"\\\\\\\" DATA\\\" >&2'\" == x", "standard error: "),

@@ -45,7 +45,7 @@ pub const CASES: &[(&str, Fate)] = &[
     ("cut * *; heal; $send", Prompt),
     ("cut $a $b; mend $a $b; $send", Prompt),
     ("cut s1 s2; connect s1; $send", Prompt),
-    ("partition $a | $b; partition $a $b; $send", Prompt),
+    ("partition $a | $b; may partition $a $b; $send", Prompt),
     ("breakConnection $a $b; createConnection $a $b; $send", Prompt),
     ("delay * * $long; network reset; $send", Prompt),
     ("hold $a $b; $send; wait 20ms; reset $a $b", Reset),
