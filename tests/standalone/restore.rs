@@ -55,6 +55,28 @@ fn a_majority_of_logs_has_every_write_and_old_servers_cannot_join() {
 }
 
 #[test]
+fn a_known_minority_is_restored_only_on_request() {
+    let mut cluster = Cluster::of_three("raft");
+    cluster.equal_depth();
+    for id in 1..=3 {
+        cluster.kill(id);
+    }
+    copy_directory(&cluster, "data/server-3", "old");
+    // Releases up to 0.1.0c recorded only the founders.
+    fs::remove_file(cluster.path("old/members.json")).unwrap();
+    for sources in ["data/server-3", "data/server-3/log", "data/server-3 old/log", "old"] {
+        let report = restore(&cluster, &format!("{sources} --out new"), 4);
+        assert!(report.contains("only 1 of the 3 servers") && report.contains("--salvage"), "{report}");
+        assert!(!cluster.path("new").exists());
+    }
+    fs::copy(cluster.data(3).join("log"), cluster.path("backup")).unwrap();
+    for arguments in ["data/server-3 --check", "data/server-3 --out new --salvage", "backup --out unknown-size"] {
+        assert!(restore(&cluster, arguments, 0).contains("the latest writes may be missing"), "{arguments}");
+    }
+    restore(&cluster, "data/server-1 backup --out majority", 0);
+}
+
+#[test]
 fn the_log_of_a_learner_starts_a_cluster_of_another_size() {
     under_both(|protocol| {
         let mut old = Cluster::of_three(protocol);
@@ -67,7 +89,7 @@ fn the_log_of_a_learner_starts_a_cluster_of_another_size() {
         old.wait_for_role(3, "learner");
         old.equal_depth();
         assert!(
-            restore(&old, "data/server-3 stale --out new --cluster single", 0)
+            restore(&old, "data/server-3 stale --out new --cluster single --salvage", 0)
                 .contains("the latest writes may be missing")
         );
         let mut new = Cluster::planned(Plan { servers: 1, ..Plan::of(protocol) });
@@ -82,8 +104,8 @@ fn logs_from_before_and_after_a_restore_cannot_overrule_each_other() {
     under_both(|protocol| {
         let mut cluster = Cluster::of_three(protocol);
         cluster.equal_depth();
-        restore(&cluster, "data/server-1 --out one", 0);
-        restore(&cluster, "data/server-1 --out two", 0);
+        restore(&cluster, "data/server-1 --out one --salvage", 0);
+        restore(&cluster, "data/server-1 --out two --salvage", 0);
         assert!(restore(&cluster, "data/server-1 one/server-2 --check", 0).contains("restore IDs"));
         for id in 1..=3 {
             cluster.kill(id);

@@ -3,6 +3,8 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
+use test_needs::needs;
+
 use super::harness::{Cluster, Plan, WITH_SECRET, ended};
 
 /// Starts server 1 after a command of the shell.
@@ -32,11 +34,29 @@ fn a_server_works_up_to_the_file_size_limit_and_then_says_why_it_stops() {
 }
 
 #[test]
-fn a_secret_makes_new_data_private() {
-    for (arguments, mode) in [(WITH_SECRET, 0o600), (&[], 0o644)] {
+fn new_data_is_private_with_or_without_a_secret() {
+    for arguments in [WITH_SECRET, &[]] {
         let mut cluster = Cluster::with_secrets(Plan { servers: 1, arguments, ..Plan::of("raft") });
         start_after(&mut cluster, "umask 022");
         cluster.answers(1, "put a 1\n");
-        assert_eq!(cluster.data(1).join("log").metadata().unwrap().permissions().mode() & 0o777, mode);
+        let mode = |name| cluster.data(1).join(name).metadata().unwrap().permissions().mode() & 0o777;
+        assert_eq!(["..", ".", "log", "founding.json", "members.json"].map(mode), [0o700, 0o700, 0o600, 0o600, 0o600]);
+    }
+}
+
+#[needs(unshare, namespaces)]
+#[test]
+fn a_server_listens_beyond_loopback_only_with_a_secret_or_on_request() {
+    for (options, code) in [(&[][..], 2), (&["--no-secret"], 0), (WITH_SECRET, 0)] {
+        let cluster = Cluster::with_secrets(Plan { servers: 1, ..Plan::of("raft") });
+        let server = cluster.server_command(&[&["1", "--listen", "0.0.0.0"], options].concat());
+        // Nobody can reach a new network namespace.
+        let mut isolated = Command::new("unshare");
+        isolated.arg("-rn").arg(server.get_program()).args(server.get_args()).current_dir(cluster.path(""));
+        let output = ended(isolated, "exit\n");
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(code), "{errors}");
+        assert_eq!(errors.contains("--no-secret"), code != 0, "{errors}");
+        assert_eq!(cluster.data(1).exists(), code == 0);
     }
 }

@@ -41,6 +41,7 @@ const CHANGES: &[(&str, Change)] = &[
     ),
     ("`--secret-file`", Change::Safe("{id} {same} --secret-file secret", "{same} --secret-file secret")),
     ("`--listen`", Change::Safe("{id} {same} --listen 127.0.0.1", SAME)),
+    ("`--no-secret`", Change::Safe("{id} {same} --no-secret", SAME)),
     ("`--checkpoint-every`", Change::Safe("{id} {same} --checkpoint-every 1", SAME)),
     ("`--delay`", Change::Safe("{id} {same} --delay 1ms", SAME)),
     ("`--reads`", Change::Safe("{id} {same} --reads {reads}", SAME)),

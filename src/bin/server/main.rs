@@ -59,6 +59,7 @@ fn serve(id: u32, arguments: &ServerArguments) -> Result<Verdict, FatalError> {
         id: _,
         cluster,
         listen,
+        no_secret,
         data,
         checkpoint_every,
         reads,
@@ -74,6 +75,7 @@ fn serve(id: u32, arguments: &ServerArguments) -> Result<Verdict, FatalError> {
     let known = "the argument parser offers only names that are known";
     let server = ServerOptions {
         listen: listen.as_ref().map_or_else(|| Ok(address.clone()), |text| address.to_listen(text))?,
+        is_open_to_all: *no_secret,
         folder: data.clone().unwrap_or_else(|| default_data(id)),
         quorum: if *found { Quorum::Majority } else { Quorum::All },
         checkpoint_bytes: u64::from(*checkpoint_every) * 1024,

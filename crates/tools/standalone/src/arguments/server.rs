@@ -39,6 +39,9 @@ pub struct ServerArguments {
     /// that other nodes connect to]
     #[arg(long, value_name = "ADDRESS", requires = "id")]
     pub listen: Option<String>,
+    /// Allow an address other than loopback without --secret-file. Anyone who reaches it can read and change all data
+    #[arg(long, requires = "id", conflicts_with = "secret_file")]
+    pub no_secret: bool,
     /// Data directory [default: data/server-ID; for a server that `master` starts without an ID, `$SPLITBRAIN_DATA` if
     /// it is set]
     #[arg(long, value_name = "DIR")]
@@ -96,7 +99,8 @@ pub struct RestoreArguments {
     /// File that lists the servers of the new cluster. Under gossip, it must give the cluster a new name
     #[arg(long, value_name = "FILE")]
     pub cluster: Option<PathBuf>,
-    /// Use a damaged log up to its first damage, and leave out its later writes
+    /// Restore even if acknowledged writes may be lost: from a minority of the servers, or from damaged logs, each up
+    /// to its first damage
     #[arg(long)]
     pub salvage: bool,
 }
@@ -109,7 +113,8 @@ Examples:
 Exit codes:
   0    the sources are intact, or were salvaged
   2    invalid command line
-  4    a source is damaged or contradicts another, or DIR cannot be written";
+  4    a source is damaged or contradicts another, the sources are a minority
+       of their cluster, or DIR cannot be written";
 
 /// Returns the data directory of a server without `--data`.
 #[must_use]

@@ -14,6 +14,7 @@ use crate::node::bounds;
 use crate::node::client::{self, ClientCommand, ClientExit, ClientHandle};
 use crate::node::engine::FatalError;
 use crate::node::options::StandaloneOptions;
+use crate::node::system;
 use splitbrain_core::base::{NodeName, SystemError, Verdict};
 use splitbrain_core::store::{Operation, WrittenValues};
 use splitbrain_core::wire::{Completion, printed};
@@ -27,7 +28,7 @@ use crate::console::{Console, ConsoleCommand, ConsoleInput, ConsoleNode, PastLin
 /// # Errors
 /// The terminal cannot be used.
 pub fn run_client(options: StandaloneOptions) -> Result<Verdict, FatalError> {
-    options.prepare_process();
+    system::prepare_to_write_files();
     let (console, terminal) = Console::open(&options)?;
     let printer = console.printer.clone();
     let patience = Duration::from_micros(bounds::remark_after(options.delay).0);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::node::engine::FatalError;
 use crate::node::options::StandaloneOptions;
 use crate::node::server::{self, PeerLink, PeerStates, ServerHandle, ServerOptions};
+use crate::node::system;
 use nix::sys::signal::{Signal, raise};
 use splitbrain_commands::ShownState;
 use splitbrain_core::base::{NodeName, SystemError, Verdict, listed};
@@ -24,7 +25,7 @@ const LISTED_CLIENTS: usize = 10;
 /// # Errors
 /// The terminal cannot be used, or the server cannot start or continue.
 pub fn run_server(options: StandaloneOptions, server: ServerOptions) -> Result<Verdict, FatalError> {
-    options.prepare_process();
+    system::prepare_to_write_files();
     let (console, terminal) = Console::open(&options)?;
     let (node, printer) = (options.node, console.printer.clone());
     let result = server::serve(options, server, printer.remarks(), move |server| {

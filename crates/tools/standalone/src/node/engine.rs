@@ -4,6 +4,7 @@
 //! else. So a message never leaves before the records on which it depends are on the disk.
 
 use std::borrow::Cow;
+use std::net::SocketAddr;
 
 use splitbrain_core::base::{NodeName, SystemError, Time, Verdict};
 use splitbrain_core::machine::{AnyInput, InputError, Program, Setup};
@@ -30,6 +31,12 @@ pub enum FatalError {
     /// The secret file cannot be used.
     #[error(transparent)]
     Secret(#[from] SecretError),
+    /// The server has no secret, and other machines could reach this address.
+    #[error(
+        "without a secret, anyone who reaches {0} could read and change all data. Start all nodes with --secret-file FILE \
+         (see `master help manual standalone`), or accept that with --no-secret"
+    )]
+    Exposed(SocketAddr),
     /// The server's directory cannot be used.
     #[error(transparent)]
     Folder(#[from] ServerFolderError),
@@ -83,7 +90,7 @@ impl FatalError {
     #[must_use]
     pub fn verdict(&self) -> Verdict {
         match self {
-            Self::Cluster(_) | Self::Secret(_) => Verdict::Mistake,
+            Self::Cluster(_) | Self::Secret(_) | Self::Exposed(_) => Verdict::Mistake,
             Self::Machine(ShellError::Input(_)) | Self::SentAway { .. } | Self::Rejected(_) => Verdict::NodeFault,
             Self::Machine(ShellError::Log(_) | ShellError::Records { .. })
             | Self::Folder(_)

@@ -235,13 +235,13 @@ impl ServerFolder {
         [NAME, MEMBERS_NAME].iter().any(|name| path.join(name).exists())
     }
 
-    /// Returns the members that a directory records, without locking it. It is only a hint for messages.
+    /// Returns the members that a directory records, without locking it.
     #[must_use]
     pub fn members_at(path: &Path) -> Option<Vec<NodeName>> {
         serde_json::from_slice(&fs::read(path.join(MEMBERS_NAME)).ok()?).ok()
     }
 
-    /// Returns the founding record of a directory, without locking it. It is only a hint for messages.
+    /// Returns the founding record of a directory, without locking it.
     #[must_use]
     pub fn founding_at(path: &Path) -> Option<Founding> {
         let file: FoundingFile = serde_json::from_slice(&fs::read(path.join(NAME)).ok()?).ok()?;

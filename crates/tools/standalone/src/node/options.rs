@@ -9,9 +9,9 @@ use splitbrain_core::base::{NodeName, Span};
 use splitbrain_protocols::Protocol;
 use tokio::sync::Semaphore;
 
+use crate::node::bounds;
 use crate::node::cluster::ClusterAddresses;
 use crate::node::secret::Secret;
-use crate::node::{bounds, system};
 
 /// Prints remarks for the user: which node connected, which server leads, what an operation waits for.
 pub type RemarkPrinter = Rc<dyn Fn(&str)>;
@@ -50,16 +50,6 @@ pub struct StandaloneOptions {
     pub recording: Option<PathBuf>,
     /// The time that a client waits for an answer before it leaves. Without it, the client waits forever.
     pub timeout: Option<Span>,
-}
-
-impl StandaloneOptions {
-    /// Sets how the node's process writes files. It must not have other threads yet.
-    pub(crate) fn prepare_process(&self) {
-        system::survive_file_size_limit();
-        if self.secret.is_some() {
-            system::make_new_files_private();
-        }
-    }
 }
 
 /// Lets the many clients of a benchmark take turns to connect: [`bounds::HANDSHAKES`] at a time for each server.

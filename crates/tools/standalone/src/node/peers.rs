@@ -15,7 +15,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 use tokio::task::JoinSet;
 
-use crate::node::cluster::{ClusterAddresses, ServerAddress};
+use crate::node::cluster::ClusterAddresses;
 use crate::node::connection::{Connection, ConnectionActivity, ConnectionId, Inbox, InboxEvent, Opener};
 use crate::node::frame::{self, ChainHead, Frame, PeerLink};
 use crate::node::handshake::{Handshake, HandshakeError};
@@ -26,7 +26,7 @@ use crate::node::refusal_log::RefusalLog;
 use crate::node::secret::Secret;
 use crate::node::system::RealClock;
 use crate::node::timer_queue::TimerQueue;
-use crate::node::{bounds, dialing, system};
+use crate::node::{bounds, dialing};
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::machine::Message;
 
@@ -141,12 +141,12 @@ impl Peers {
         }
     }
 
-    /// Starts to accept connections. Returns the address with the actual IP and port.
+    /// Starts to accept connections at the first of these addresses that works, and returns it.
     ///
     /// # Errors
     /// The kernel refuses: another process listens there, or the address does not belong to this machine.
-    pub async fn listen(&mut self, address: &ServerAddress) -> io::Result<SocketAddr> {
-        let listener = TcpListener::bind(&*system::look_up(address).await?).await?;
+    pub async fn listen(&mut self, places: &[SocketAddr]) -> io::Result<SocketAddr> {
+        let listener = TcpListener::bind(places).await?;
         let bound = listener.local_addr()?;
         self.tasks.spawn_local(dialing::accept(listener, Rc::clone(&self.inbox)));
         Ok(bound)

@@ -154,15 +154,12 @@ pub fn run<T: 'static>(main: impl Future<Output = T> + 'static) -> Result<T, Sys
     Ok(runtime.block_on(async { spawn_local(main).await.expect("nothing aborts this task") }))
 }
 
-/// Makes a write past `ulimit -f` fail with an error, which can be reported. Later threads inherit that.
-pub fn survive_file_size_limit() {
+/// Lets only the owner access the files that this process creates, and makes a write past `ulimit -f` fail with an
+/// error, which can be reported. The process must not have other threads yet, because only later ones inherit that.
+pub fn prepare_to_write_files() {
+    umask(Mode::S_IRWXG | Mode::S_IRWXO);
     // Blocking a valid signal cannot fail.
     let _ = SigSet::from(nix::sys::signal::SIGXFSZ).thread_block();
-}
-
-/// Lets only the owner access the files that this process creates.
-pub fn make_new_files_private() {
-    umask(Mode::S_IRWXG | Mode::S_IRWXO);
 }
 
 #[cfg(test)]

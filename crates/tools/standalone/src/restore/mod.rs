@@ -34,6 +34,11 @@ enum RestoreError {
          keeps its intact part"
     )]
     Damaged(String, CopyProblem),
+    #[error(
+        "found the logs of only {voters} of the {members} servers, not counting learners, so acknowledged writes may be \
+         missing. Name those of a majority. As a last resort, --salvage restores from these"
+    )]
+    Minority { voters: usize, members: usize },
     #[error(transparent)]
     Backup(#[from] BackupError),
     #[error(transparent)]
@@ -43,9 +48,7 @@ enum RestoreError {
 /// Runs the command, and reports on standard error.
 #[must_use]
 pub fn run(arguments: &RestoreArguments) -> ExitCode {
-    system::survive_file_size_limit();
-    // Whether the cluster has a secret is not known here.
-    system::make_new_files_private();
+    system::prepare_to_write_files();
     let Err(error) = restore(arguments) else { return ExitCode::SUCCESS };
     tell(&format!("error: {error}"));
     let is_usage_error = matches!(error, RestoreError::Usage(_) | RestoreError::Cluster(_));
@@ -70,6 +73,10 @@ fn restore(arguments: &RestoreArguments) -> Result<(), RestoreError> {
         warn_of_running_servers(&arguments.sources);
     }
     let mut logs = read_logs(arguments)?;
+    if arguments.out.is_some() && !arguments.salvage {
+        refuse_minority(&logs, &arguments.sources)?;
+    }
+    note_missing_logs(&logs, arguments);
     let protocol = logs[0].protocol;
     let Some(target) = &arguments.out else {
         let blocks = seed(&mut logs, &mut |_| Ok(()))?;
@@ -123,8 +130,7 @@ fn check_target(target: &Path, arguments: &RestoreArguments) -> Result<(), Resto
 
 fn warn_of_running_servers(sources: &[PathBuf]) {
     for source in sources {
-        let directory = if source.is_dir() { source.clone() } else { Path::new(".").join(source).with_file_name("") };
-        if LockedFolder::is_in_use(&directory) {
+        if LockedFolder::is_in_use(&directory_of(source)) {
             tell(&format!(
                 "warning: {}: its server is running, so the new cluster will lack its later writes; to keep all writes, \
                  stop the old servers, and restore again",
@@ -132,6 +138,11 @@ fn warn_of_running_servers(sources: &[PathBuf]) {
             ));
         }
     }
+}
+
+/// Returns the source itself, or the directory that contains it if it is a log.
+fn directory_of(source: &Path) -> PathBuf {
+    if source.is_dir() { source.to_owned() } else { Path::new(".").join(source).with_file_name("") }
 }
 
 /// Returns at least one log. All are of one cluster.
@@ -158,7 +169,6 @@ fn read_logs(arguments: &RestoreArguments) -> Result<Vec<VerifiedLog>, RestoreEr
         }
         logs.push(log);
     }
-    note_missing_logs(&logs, arguments);
     Ok(logs)
 }
 
@@ -177,6 +187,27 @@ fn read_log(source: &Path) -> Result<VerifiedLog, BackupError> {
     VerifiedLog::read(place, copy)
 }
 
+/// Returns the number of servers whose logs count towards a majority.
+fn count_voters(logs: &[VerifiedLog]) -> usize {
+    logs.iter().filter(|log| log.counts()).map(|log| log.owner().node).collect::<BTreeSet<_>>().len()
+}
+
+/// Refuses logs that are known to be too few. A log does not list the members; only the data directory around it does.
+fn refuse_minority(logs: &[VerifiedLog], sources: &[PathBuf]) -> Result<(), RestoreError> {
+    let size_at = |source: &PathBuf| {
+        let directory = directory_of(source);
+        // Without a list of members, the founders are a lower bound.
+        let founders = || Some(ServerFolder::founding_at(&directory)?.disks.len());
+        ServerFolder::members_at(&directory).map(|members| members.len()).or_else(founders)
+    };
+    let voters = count_voters(logs);
+    // Sources from before and after a restore may be of clusters of different sizes.
+    match sources.iter().filter_map(size_at).min() {
+        Some(members) if voters * 2 <= members => Err(RestoreError::Minority { voters, members }),
+        Some(_) | None => Ok(()),
+    }
+}
+
 /// Says which logs are needed for all acknowledged writes, unless these are known to be enough.
 fn note_missing_logs(logs: &[VerifiedLog], arguments: &RestoreArguments) {
     let consistency = logs[0].protocol.consistency;
@@ -184,15 +215,15 @@ fn note_missing_logs(logs: &[VerifiedLog], arguments: &RestoreArguments) {
         tell("note: the restore IDs of these logs differ, so their number does not show that they have every write");
         return;
     }
-    let servers: BTreeSet<_> = logs.iter().filter(|log| log.counts()).map(|log| log.owner().node).collect();
-    if cluster_size(&arguments.sources).is_some_and(|size| servers.len() * 2 > size) {
+    let voters = count_voters(logs);
+    if cluster_size(&arguments.sources).is_some_and(|size| voters * 2 > size) {
         return;
     }
     let (kind, needed) = match consistency {
         Consistency::Consensus => ("voting server", "a majority of the old cluster"),
         Consistency::Eventual => ("server", "the whole old cluster"),
     };
-    let found = counted(servers.len() as u64, kind);
+    let found = counted(voters as u64, kind);
     tell(&format!("note: found intact logs of {found}; unless that is {needed}, the latest writes may be missing"));
 }
 

@@ -51,6 +51,8 @@ pub struct ServerOptions {
     pub folder: PathBuf,
     /// The address at which the server listens. This is usually the address at which the others reach it.
     pub listen: ServerAddress,
+    /// Whether the server may listen beyond loopback although it has no secret.
+    pub is_open_to_all: bool,
     /// How many servers have to be connected to found the cluster.
     pub quorum: Quorum,
     /// The variant of reads and elections, if the protocol has several.
@@ -92,24 +94,23 @@ fn cannot_listen(own: NodeName, address: &ServerAddress, source: io::Error) -> S
     SystemError { attempt: format!("listen on {address} ({hint})"), source }
 }
 
-/// Returns a warning if other machines can reach a server without a secret, or if none can although `address` suggests
-/// it. `place` is the actual address.
-fn who_can_join(address: &ServerAddress, place: SocketAddr, has_secret: bool) -> Option<String> {
-    let is_local = place.ip().to_canonical().is_loopback();
-    if !is_local {
-        (!has_secret).then(|| format!(
-            "anyone who can reach {place} can join as a client or server: there is no authentication or encryption; \
-             start all nodes with --secret-file FILE"
-        ))
-    } else if address.is_named() && !address.host.eq_ignore_ascii_case("localhost") {
-        Some(format!(
-            "{} resolves to {} on this machine, so other machines cannot connect; use --listen 0.0.0.0 to let them",
-            address.host,
-            place.ip()
-        ))
-    } else {
-        None
+/// Returns the first of these addresses that other machines may reach.
+fn first_exposed(places: &[SocketAddr]) -> Option<SocketAddr> {
+    places.iter().copied().find(|place| !place.ip().to_canonical().is_loopback())
+}
+
+/// Returns a warning if no other machine can reach a server, although `address` suggests it. `place` is the actual
+/// address.
+fn unexpectedly_local(address: &ServerAddress, place: SocketAddr) -> Option<String> {
+    let is_other_name = address.is_named() && !address.host.eq_ignore_ascii_case("localhost");
+    if !is_other_name || first_exposed(&[place]).is_some() {
+        return None;
     }
+    Some(format!(
+        "{} resolves to {} on this machine, so other machines cannot connect; use --listen 0.0.0.0 to let them",
+        address.host,
+        place.ip()
+    ))
 }
 
 /// A running server.
@@ -147,16 +148,23 @@ impl RunningServer {
         server: ServerOptions,
         remarks: RemarkPrinter,
     ) -> Result<Self, FatalError> {
-        let ServerOptions { folder: path, listen, quorum, protocol_options, checkpoint_bytes } = server;
-        // The directory comes first: a refused start must not leave a recording behind.
+        let ServerOptions { folder: path, listen, is_open_to_all, quorum, protocol_options, checkpoint_bytes } = server;
+        let own = options.node;
+        let places = system::look_up(&listen).await.map_err(|source| cannot_listen(own, &listen, source))?;
+        if options.secret.is_none()
+            && !is_open_to_all
+            && let Some(place) = first_exposed(&places)
+        {
+            return Err(FatalError::Exposed(place));
+        }
+        // The directory comes next: a refused start must not leave a recording behind.
         let folder = ServerFolder::open(&path, &options, quorum)?;
         let recorder =
             options.recording.as_ref().map(|path| Recorder::create(path, Rc::clone(&remarks))).transpose()?;
-        let own = options.node;
         let mut peers = Peers::new(&options, None, Rc::clone(&remarks));
-        let place = peers.listen(&listen).await.map_err(|source| cannot_listen(own, &listen, source))?;
+        let place = peers.listen(&places).await.map_err(|source| cannot_listen(own, &listen, source))?;
         remarks(&format!("{} is listening on {place}; its data directory is {}", own.in_words(), path.display()));
-        if let Some(remark) = who_can_join(&listen, place, options.secret.is_some()) {
+        if let Some(remark) = unexpectedly_local(&listen, place) {
             remarks(&remark);
         }
         if !folder.can_be_synced()? {
@@ -451,21 +459,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn exposed_or_unexpectedly_local_address_gives_warning() {
+    fn only_a_name_that_resolves_to_loopback_gives_a_warning() {
         let said = |host: &str, place: &str| {
             let address = ServerAddress { host: host.to_owned(), port: 8001 };
-            who_can_join(&address, format!("{place}:8001").parse().unwrap(), false).unwrap_or_default()
+            unexpectedly_local(&address, format!("{place}:8001").parse().unwrap())
         };
-        assert_eq!((said("127.0.0.1", "127.0.0.1"), said("localhost", "127.0.0.1")), Default::default());
-        assert!(said("0.0.0.0", "0.0.0.0").starts_with("anyone who can reach 0.0.0.0:8001 can join"));
-        assert!(said("lab-1", "10.0.0.1").starts_with("anyone who can reach 10.0.0.1:8001 can join"));
-        assert!(said("lab-1", "127.0.1.1").starts_with("lab-1 resolves to 127.0.1.1 on this machine"));
+        for (host, place) in [("127.0.0.1", "127.0.0.1"), ("localhost", "127.0.0.1"), ("lab-1", "10.0.0.1")] {
+            assert_eq!(said(host, place), None, "{host}");
+        }
+        assert!(said("lab-1", "127.0.1.1").unwrap().starts_with("lab-1 resolves to 127.0.1.1 on this machine"));
     }
 
     #[test]
-    fn a_secret_replaces_the_warning_about_other_machines() {
-        let place: SocketAddr = "10.0.0.1:8001".parse().unwrap();
-        assert!(who_can_join(&place.into(), place, false).unwrap().contains("--secret-file"));
-        assert_eq!(who_can_join(&place.into(), place, true), None);
+    fn every_address_but_loopback_is_exposed() {
+        let local = ["127.0.0.1:1", "127.0.1.1:1", "[::1]:1", "[::ffff:127.0.0.1]:1"].map(|it| it.parse().unwrap());
+        assert_eq!(first_exposed(&local), None);
+        for exposed in ["0.0.0.0:1", "[::]:1", "10.0.0.1:1"].map(|it| it.parse().unwrap()) {
+            assert_eq!(first_exposed(&[local[0], exposed]), Some(exposed));
+        }
     }
 }
