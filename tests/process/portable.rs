@@ -92,6 +92,6 @@ fn the_python_of_macos_runs_in_virtual_time() {
         "run \"python3 -B '{PYTHON_OF_MACOS}/echo.py'\"\nnodes 1\nworkload echo rate=5 time=1s\nrequire availability == 1\n"
     );
     let mut master = master_on("posix", repository_view());
-    let output = passing(master.args(["--time", "virtual"]).env("PYTHONPATH", PYTHON_OF_MACOS), &script);
-    assert!(output.contains("echo: valid"), "{output}");
+    let output = passing(master.args(["--time", "shims", "-v"]).env("PYTHONPATH", PYTHON_OF_MACOS), &script);
+    assert!(output.contains("echo: valid") && !output.contains("switch-to-real-time"), "{output}");
 }

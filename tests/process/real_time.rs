@@ -113,6 +113,6 @@ fn ineffective_clock_fault_is_reported() {
 #[test]
 fn program_may_send_messages_endlessly() {
     let script = "run \"sh tests/maelstrom/talks_without_end.sh\"\nnodes 2\nwait 20ms\nprintNetwork\nwait 20ms\n";
-    let output = golden(&Run::start(&["--wall-limit", "120"], script).end());
+    let output = golden(&Run::start(&["--time", "wall", "--wall-limit", "120"], script).end());
     assert!(output.starts_with("exit code: 0\n"), "{output}");
 }

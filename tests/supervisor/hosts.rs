@@ -164,6 +164,27 @@ fn an_ordinary_user_can_grade_on_an_older_kernel() {
     assert!(output.starts_with("exit code: 0\nstdout:\nada  1 "), "{output}");
 }
 
+#[needs(sed, cc, root, setpriv, landlock, ptrace)]
+#[test]
+fn without_namespaces_only_root_grades_by_default() {
+    let grade = |user: &str, options: &str| {
+        let directory = course();
+        let commands = format!(
+            "cp \"$0\" master && chown -R {user} . && TMPDIR=$PWD exec setpriv --reuid {user} --regid {user} \
+             --clear-groups ./master grade --scripts scripts --out out {options} ada"
+        );
+        let mut shell = launcher_in(&*RESTRICT, directory.path());
+        let output = shell.args(["docker", "sh", "-c", &commands, env!("CARGO_BIN_EXE_master")]).output().unwrap();
+        (golden(&output), directory.has("out"))
+    };
+    let (refusal, has_started) = grade("65534", "");
+    assert!(refusal.starts_with("exit code: 4") && refusal.contains("--box weak") && !has_started, "{refusal}");
+    for (user, options) in [("65534", "--box weak"), ("0", "")] {
+        let (output, _) = grade(user, options);
+        assert!(output.starts_with("exit code: 0\nstdout:\nada  1 "), "{output}");
+    }
+}
+
 #[needs(sed, cc, ptrace)]
 #[test]
 fn without_a_supervisor_a_submission_gets_no_grade_instead_of_zero_points() {
@@ -179,8 +200,8 @@ fn without_a_supervisor_a_submission_gets_no_grade_instead_of_zero_points() {
 fn a_careless_submission_reaches_nothing_of_the_course_with_or_without_namespaces() {
     for (host, options, expected) in [
         ("plain", "", "ada  1 "),
-        ("docker", "", "ada  1 "),
-        ("docker", "--share .", "ada  1 "),
+        ("docker", "--box weak", "ada  1 "),
+        ("docker", "--box weak --share .", "ada  1 "),
         ("docker", "--box off", "error: allowed: cat"),
         ("docker,no-landlock", "", "the kernel does not offer the Landlock"),
     ] {
@@ -203,7 +224,7 @@ fn the_sandbox_without_namespaces_limits_the_disk_and_has_no_network() {
         ("ada/run.sh", "for name in /tmp/a b c; do head -c 900000 /dev/zero >$name; done; sleep 9"),
     ]);
     let mut master = master_on("docker", project.path());
-    master.args("grade --scripts scripts --out out --disk-limit 2 ada".split(' '));
+    master.args("grade --scripts scripts --out out --disk-limit 2 --box weak ada".split(' '));
     master.args(["--build", "perl -e 'exit !!socket(my $udp, 2, 2, 0)'"]);
     let output = golden(&Run::begin(&mut master, "").end());
     assert!(output.contains("a server wrote more than 2 MB of files"), "{output}");

@@ -14,6 +14,7 @@ mod read_only_directories;
 mod socket_families;
 mod unprotected_files;
 mod unreadable_submissions;
+mod unsupervised;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -20,11 +20,11 @@ use splitbrain_commands::HELP_WIDTH;
 pub use crashes::CrashesArguments;
 pub use debug::DebugArguments;
 pub use explore::{ExploreArguments, ExploreCommand, MergeArguments};
-pub use grade::GradeArguments;
+pub use grade::{GradeArguments, GradingTime, SandboxChoice};
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
 pub use records::{CheckArguments, CompareArguments, HistoryArguments, HistoryChecker, ReplayArguments, ShowArguments};
 pub use run::{FormatArguments, RunArguments, ShownPackets};
-pub use shared::{ParameterOptions, ReportFormat, TIME_MODES, WallLimits, WarningOptions};
+pub use shared::{ParameterOptions, ReportFormat, WallLimits, WarningOptions, time_value};
 pub use test::{Format, TestArguments};
 
 /// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and

@@ -1,4 +1,4 @@
-//! A script restricts the built-in services, and `master grade` reports their use and names a message storm.
+//! A script restricts the built-in services, and `master grade` gives no points for forwarding to them, and names a message storm.
 
 use test_needs::needs;
 use test_series::one_of;
@@ -35,22 +35,19 @@ fn only_the_services_that_a_script_allows_can_be_used() {
 
 #[needs(python3, ptrace)]
 #[test]
-fn every_report_names_a_service_that_implements_the_workload() {
-    const NOTE: &str = "uses the built-in service lin-kv, which implements what the script tests";
+fn forwarding_to_a_service_earns_points_only_if_the_script_allows_it() {
     let directory = project_with("");
     directory.write("eve/idle.py", directory.read("idle.py"));
-    directory.write("hw/raft.txt", format!("{PROXY}{WORKLOAD}"));
-    directory.write("hw/puts.txt", format!("{PROXY}nodes 1\njoinClient c1 n0\nmust put c1 x 1\n"));
-    // A counter may be built on a store.
-    directory.write("hw/counter.txt", format!("{PROXY}nodes 1\nworkload g-counter time=1s\n"));
+    directory.write("hw/1-allowed.txt", format!("{PROXY}services lin-kv\n{WORKLOAD}"));
+    directory.write("hw/2-raft.txt", format!("{PROXY}{WORKLOAD}"));
+    directory.write("hw/3-late.txt", format!("{PROXY}nodes 1\njoinClient c1 n0\nmust put c1 x 1\nservices lin-kv\n"));
     for arguments in [GRADE.to_owned(), format!("{GRADE} --resume")] {
-        assert_says(&master(&directory, &arguments), 0, &format!("puts: {NOTE}; raft: {NOTE}; counter 0/1"));
-        for file in ["grades.csv", "index.html", "eve/report.txt", "eve/results.json"] {
-            assert_eq!(directory.read(format!("out/{file}")).matches(NOTE).count(), 2, "{file}");
-        }
+        assert_says(&master(&directory, &arguments), 0, "2-raft 0/1: the program uses the built-in service lin-kv");
+        assert_eq!(directory.read("out/eve/report.txt").matches("`services lin-kv`").count(), 2);
         let grades: serde_json::Value = serde_json::from_str(&directory.read("out/grades.json")).unwrap();
-        let services = [0, 2].map(|script| grades["submissions"][0]["scripts"][script]["services"].to_string());
-        assert_eq!(services, ["null", "[\"lin-kv\"]"]);
+        let field = |name| [0, 1, 2].map(|script| grades["submissions"][0]["scripts"][script][name].to_string());
+        assert_eq!(field("points"), ["1", "0", "0"]);
+        assert_eq!(field("services"), ["null", "[\"lin-kv\"]", "[\"lin-kv\"]"]);
     }
 }
 
@@ -60,7 +57,7 @@ fn a_service_is_named_if_the_requests_come_from_verify() {
     let directory = project_with("");
     directory.write("eve/idle.py", directory.read("idle.py"));
     directory.write("hw/probe.txt", format!("{PROXY}nodes 1\njoinClient c1 n0\nverify progress\n"));
-    assert_says(&master(&directory, GRADE), 0, "probe: uses the built-in service lin-kv");
+    assert_says(&master(&directory, GRADE), 0, "probe 0/1: the program uses the built-in service lin-kv");
 }
 
 #[needs(python3, ptrace)]

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_image::UnpackedImage;
 use splitbrain_orchestrator::{Interruption, RunLoops, Runtime};
 use splitbrain_os::features::{HostFeature, allows_random_addresses};
@@ -49,6 +50,8 @@ pub(super) struct LaunchContext {
     pub images: Rc<RefCell<BTreeMap<String, Rc<UnpackedImage>>>>,
     /// The warnings about features that this host lacks.
     pub fallbacks: Rc<RefCell<BTreeSet<String>>>,
+    /// The gaps of programs that have fallen back from the supervisor. Like `runtimes`, they outlive a run.
+    pub unsupervised: Rc<RefCell<BTreeSet<Finding>>>,
     /// The processes that earlier runs have left for the next one, if runs follow each other.
     pub idle: Option<Rc<IdleNodes>>,
     /// The same for built-in nodes.
@@ -62,12 +65,33 @@ impl LaunchContext {
 
     /// Returns the cause and the remedy if this run may use the supervisor, but the host has none.
     pub fn missing_supervisor(&self) -> Option<String> {
-        if ![TimeMode::Auto, TimeMode::Virtual].contains(&self.time_mode) {
+        if !self.time_mode.allows_supervisor() {
             return None;
         }
         let cause = HostFeature::Ptrace.refusal(&self.executable)?;
         let remedy = HostFeature::Ptrace.remedy();
         Some(format!("that needs the supervisor, but {cause}; {remedy}"))
+    }
+
+    /// Notes that `subject` runs with a shim or in real time. No run passes then, unless the user has chosen that.
+    pub fn note_unsupervised(&self, subject: &str, runtime: Runtime) {
+        if !self.time_mode.allows_supervisor() {
+            return;
+        }
+        let (cause, remedy) = match HostFeature::Ptrace.refusal(&self.executable) {
+            Some(cause) => (cause, HostFeature::Ptrace.remedy()),
+            None => ("it does not finish its start there", "make its loops block or sleep".to_owned()),
+        };
+        let (loss, mode) = if runtime == Runtime::Shim {
+            ("its random numbers differ", "shims")
+        } else {
+            ("the run uses real time", "wall")
+        };
+        let message = format!(
+            "{subject} ran without the supervisor, because {cause}, so assertions are not read, and {loss}; {remedy}, \
+             or accept that with `--time {mode}`"
+        );
+        self.unsupervised.borrow_mut().insert(Finding::new(Code::Unsupervised, message));
     }
 
     /// Warns if a user's program with this runtime has random addresses.
@@ -87,13 +111,22 @@ impl LaunchContext {
 /// How time passes in a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TimeMode {
-    /// Virtual time, until a program starts that cannot run in it. From then on the wall clock.
+    /// Virtual time, until a program starts that cannot run in it. From then on the wall clock, and the run cannot pass.
     #[default]
     Auto,
     /// Virtual time only. A program that cannot run in it fails the run.
     Virtual,
     /// The wall clock from the beginning.
     Wall,
-    /// Like `Auto`, where no process may trace others: only programs with a shim run in virtual time.
+    /// No supervisor: programs with a shim run in virtual time, and any other switches the run to the wall clock.
     Shims,
+    /// Like `Shims`, but a program that cannot run in virtual time fails the run.
+    OnlyShims,
+}
+
+impl TimeMode {
+    /// Returns whether programs that do not accept lockstep are meant to run under the supervisor.
+    pub(super) fn allows_supervisor(self) -> bool {
+        matches!(self, Self::Auto | Self::Virtual)
+    }
 }

@@ -12,6 +12,8 @@
 //!
 //! Servers that are named as in Maelstrom (n0, n1, …) take the first way only if they die under the supervisor.
 //!
+//! The last two ways check less than the supervisor, so they leave the run undecided unless `--time` has chosen them.
+//!
 //! All other nodes with this program start at once in the way that has worked.
 //!
 //! Deliberately missing: programs with a network of their own. The script names them (`network=ip`), and they never get
@@ -42,6 +44,7 @@ fn candidate_runtimes(launcher: &Launcher) -> Vec<Runtime> {
         TimeMode::Auto => &[Lockstep, Supervised, Shim, RealTime],
         TimeMode::Virtual => &[Lockstep, Supervised, Shim],
         TimeMode::Shims => &[Lockstep, Shim, RealTime],
+        TimeMode::OnlyShims => &[Lockstep, Shim],
         TimeMode::Wall => &[Lockstep, RealTime],
     };
     // Servers that are named as in Maelstrom mostly run programs for it, which do not know lockstep. One that does accepts it
@@ -145,6 +148,7 @@ impl Host for FirstStart {
         let has_maelstrom_name = self.launcher.name.kind == NodeKind::Node;
         while let Some(runtime) = candidates.pop_front() {
             if runtime == Runtime::RealTime {
+                self.launcher.note_unsupervised(runtime);
                 self.launcher.remember_runtime(runtime);
                 let host = self.launcher.start_in_real_time().map_err(|error| cannot_start(error, &output.line))?;
                 return self.successor.insert(Box::new(host)).step(header, input, output);
@@ -158,7 +162,7 @@ impl Host for FirstStart {
             let error = match result {
                 Ok(()) => {
                     if host.runtime() == Runtime::Shim {
-                        self.launcher.warn_of_shim();
+                        self.launcher.note_unsupervised(Runtime::Shim);
                     }
                     self.launcher.remember_runtime(runtime);
                     self.successor = Some(Box::new(host));
@@ -234,13 +238,8 @@ fn may_die_of_fields(host: &mut ProcessHost, output: &StepOutput) -> bool {
 }
 
 impl Launcher {
-    fn warn_of_shim(&self) {
-        if self.context.time_mode != TimeMode::Shims {
-            let message = "the supervisor cannot run the program here, so a module in its interpreter provides virtual \
-                           time, without disk faults and assertions, and with other random numbers than in golden files \
-                           and records from the supervisor; see `master doctor`";
-            self.context.fallbacks.borrow_mut().insert(message.to_owned());
-        }
+    fn note_unsupervised(&self, runtime: Runtime) {
+        self.context.note_unsupervised(&format!("the program of {}", self.name), runtime);
     }
 
     /// Refuses a program that has started without the supervisor, if one of its options needs that.

@@ -147,9 +147,9 @@ impl HostFeature {
             Self::Images => "servers cannot run in container images",
             Self::NetworkDevices => "`network=ip` works neither with `--time wall` nor with `outside`",
             Self::Sandbox => {
-                "`master grade` needs its weaker sandbox, which does not stop submissions from seeing which files and \
-                 processes exist, nor, unless you are root, from changing the modes and times of your files; older \
-                 kernels also let signals and Unix sockets through (`master help manual grading`)"
+                "`master grade` needs root or `--box weak`, and uses its weaker sandbox, in which submissions see which \
+                 files and processes exist; older kernels also let signals and Unix sockets through (`master help manual \
+                 grading`)"
             }
             Self::Landlock => "`master grade` runs only with `--box off`, which gives submissions all your permissions",
             Self::ExecutableTmp => "a node cannot execute files in its own directories",

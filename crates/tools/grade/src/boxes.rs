@@ -10,6 +10,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use rustix::process::geteuid;
 use serde::{Deserialize, Serialize};
 use splitbrain_container::{
     EmulatedMounts, ExceededLimit, FOLDER_OF_NODES, LandlockOptions, NOBODY, ResourceLimits, SANDBOX_COMMAND, Sandbox,
@@ -58,16 +59,36 @@ impl SandboxKind {
         let Some(no_landlock) = HostFeature::Landlock.refusal(master) else { return Ok(Self::Landlock) };
         Err(refused_sandbox(&format!("{no_namespaces}, and {no_landlock}")))
     }
+
+    /// Returns the best kind that this host allows, if it keeps submissions from changing the files of this user.
+    /// Landlock does not cover modes and times, so it needs root, who runs submissions as other users.
+    ///
+    /// # Errors
+    /// The host allows no such kind.
+    pub fn protecting_files() -> Result<Self, SystemError> {
+        let kind = Self::of_host()?;
+        match HostFeature::Sandbox.refusal(Path::new("/proc/self/exe")) {
+            Some(reason) if !geteuid().is_root() => Err(no_sandbox(format!(
+                "{reason}\n  Without namespaces, a submission could change the modes and times of your files; {}. Or \
+                 grade as root in a container, or accept that with --box weak.",
+                HostFeature::Sandbox.remedy()
+            ))),
+            Some(_) | None => Ok(kind),
+        }
+    }
 }
 
 /// Returns the error for a sandbox that more privileges would allow.
 pub(super) fn refused_sandbox(reason: &str) -> SystemError {
-    let source = io::Error::other(format!(
+    no_sandbox(format!(
         "{reason}\n  The sandbox needs user, mount, pid and network namespaces, or else Landlock; {}. With --box off, \
          submissions run without a sandbox and have all of your permissions.",
         HostFeature::Sandbox.remedy()
-    ));
-    SystemError { attempt: "create a sandbox for submissions".to_owned(), source }
+    ))
+}
+
+fn no_sandbox(why: String) -> SystemError {
+    SystemError { attempt: "create a sandbox for submissions".to_owned(), source: io::Error::other(why) }
 }
 
 /// What all sandboxes of a course have in common.

@@ -31,7 +31,7 @@ use crate::reports::{course_files, submission_files};
 use crate::results::{BUILD_LOG, ResultFolder, SAVED};
 
 /// Rises when the rules of verdicts change, so that `--resume` keeps no grade that was given under others.
-const RULES_VERSION: u32 = 2;
+const RULES_VERSION: u32 = 3;
 
 /// What is graded, and how.
 pub struct Course {
@@ -43,6 +43,8 @@ pub struct Course {
     pub seeds: Vec<u64>,
     /// The command of the shell that builds a submission.
     pub build: Option<String>,
+    /// Whether programs get virtual time from shims, instead of the supervisor.
+    pub uses_shims: bool,
     /// The sandboxes. Submissions, results and temporary files are hidden besides the directories that these name.
     pub rules: BoxRules,
     /// The directory of results.
@@ -161,7 +163,8 @@ fn inputs_hash(course: &Course, script: &GradedScript) -> u128 {
     let BoxRules { kind, limits, shared, hidden: _ } = &course.rules;
     // Points are no part of it: a change of them needs no run.
     let commands: Vec<_> = script.text.lines().filter(|line| !line.starts_with('#')).collect();
-    let inputs = (env!("CARGO_PKG_VERSION"), RULES_VERSION, commands, golden, &course.build, kind, limits, shared);
+    let version = (env!("CARGO_PKG_VERSION"), RULES_VERSION);
+    let inputs = (version, commands, golden, &course.build, course.uses_shims, kind, limits, shared);
     xxh3_128(format!("{inputs:?}").as_bytes())
 }
 
@@ -242,6 +245,7 @@ impl Grading<'_> {
             ScriptMarks {
                 name: script.name.clone(),
                 points: script.points,
+                uses_shims: self.course.uses_shims,
                 runs: seeds().map(|seed| (seed, result(seed).grade.clone())).collect(),
                 services: seeds().flat_map(|seed| result(seed).services.clone()).collect(),
                 gaps: seeds().flat_map(|seed| result(seed).gaps.clone()).collect(),
@@ -275,7 +279,8 @@ impl Grading<'_> {
             Ok(folder) => {
                 let results = self.results.path.join(&submission.name);
                 let is_built = self.course.build.is_some();
-                let task = Task::Run { script: scripts[script].clone(), seed, is_built, results, evidence };
+                let uses_shims = self.course.uses_shims;
+                let task = Task::Run { script: scripts[script].clone(), seed, uses_shims, is_built, results, evidence };
                 self.starter.run(folder, task, worker)
             }
             Err(grade) => grade.clone().into(),

@@ -93,7 +93,7 @@ pub(super) enum Task {
     /// output as `log`.
     Build { command: String, built: PathBuf, log: PathBuf },
     /// Runs a script. If it fails, its files are saved in `evidence`, below the directory `results`.
-    Run { script: GradedScript, seed: u64, is_built: bool, results: PathBuf, evidence: PathBuf },
+    Run { script: GradedScript, seed: u64, uses_shims: bool, is_built: bool, results: PathBuf, evidence: PathBuf },
 }
 
 /// A failure of the host that has kept a job from grading.
@@ -154,14 +154,16 @@ impl Job {
                     .map(|grade| Some(grade.into()))
                     .map_err(SystemError::while_trying(|| "build the submission".to_owned()))
             }
-            Task::Run { script, seed, is_built, results, evidence } => {
+            Task::Run { script, seed, uses_shims, is_built, results, evidence } => {
                 let mut boxes = Boxes::new(rules, submission, folder, self.worker);
                 if *is_built {
                     boxes.built_in =
                         self.fixed_build_folder(&self.submission).map(|folder| folder.join(BUILD).join(COPY));
                 }
                 let boxes = Rc::new(boxes);
-                let Some(run) = GradedRun::execute(script, *seed, boxes, &self.scratch)? else {
+                // Marks in real time would depend on the load of the machine.
+                let time = if *uses_shims { TimeMode::OnlyShims } else { TimeMode::Virtual };
+                let Some(run) = GradedRun::execute(script, *seed, time, boxes, &self.scratch)? else {
                     return Ok(None);
                 };
                 let mut result = run.result()?;
@@ -297,6 +299,7 @@ impl<'j> GradedRun<'j> {
     fn execute(
         script: &'j GradedScript,
         seed: u64,
+        time: TimeMode,
         boxes: Rc<Boxes>,
         scratch: &Path,
     ) -> Result<Option<Self>, SystemError> {
@@ -317,8 +320,7 @@ impl<'j> GradedRun<'j> {
             snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::SkipRest,
             has_golden_files: script.is_compared,
-            // Marks in real time would depend on the load of the machine.
-            spawner: Box::new(nodes.with_time(TimeMode::Virtual).confined_by(Rc::clone(&boxes) as _)),
+            spawner: Box::new(nodes.with_time(time).confined_by(Rc::clone(&boxes) as _)),
             interruption: interruption.clone(),
             out: Sink::new("memory", transcript.clone()),
             err: Sink::new("memory", errors.clone()),
@@ -348,12 +350,23 @@ impl<'j> GradedRun<'j> {
         let services = self.outcome.tested_services.clone();
         let without_points =
             |grade, gaps| RunResult { grade, services: services.clone(), gaps, basis: Basis::default() };
+        // Even a failure may be due to the host, because a shim gives other random numbers than the supervisor.
+        if let Some(gap) = self.outcome.gaps.iter().find(|gap| gap.code == Code::Unsupervised) {
+            return Ok(RunGrade::NotGraded { reason: gap.message.clone() }.into());
+        }
         if let Some(grade) = self.exceeded_limit() {
             return Ok(without_points(grade, self.gaps_with(None)));
         }
         // The golden files of a run that did not pass depend on what went wrong.
         if self.outcome.verdict != Verdict::Passed {
             return Ok(without_points(self.grade_of_failure()?, self.gaps_with(None)));
+        }
+        if let Some(service) = services.first() {
+            let reason = format!(
+                "the program uses the built-in service {service}, which implements what the script tests; only a line \
+                 `services {service}` in the script allows that"
+            );
+            return Ok(without_points(failed(&reason), self.gaps_with(None)));
         }
         let GoldenComparison { differences, compared_files, .. } = self.compare()?;
         let basis = Basis { checks: self.outcome.checks.clone(), golden_files: compared_files };

@@ -39,6 +39,8 @@ pub struct ScriptMarks {
     pub name: String,
     /// The points that the script is worth. Each seed has an equal part of them.
     pub points: Points,
+    /// Whether the runs had `--time shims`.
+    pub uses_shims: bool,
     /// The result for each seed, in ascending order. There is at least one.
     pub runs: Vec<(u64, RunGrade)>,
     /// The [services](RunResult::services) of all runs.
@@ -54,8 +56,7 @@ pub struct ScriptMarks {
 pub(super) struct RunResult {
     #[serde(flatten)]
     pub grade: RunGrade,
-    /// The built-in services that the program used although they implement what the script tests. A grade that was saved
-    /// without this field cannot be read, so `--resume` repeats its run.
+    /// The built-in services that do what the script tests, and that the program used without its permission.
     pub services: BTreeSet<NodeName>,
     /// What a run without a failure could not test.
     #[serde(default)]
@@ -189,12 +190,6 @@ impl SubmissionMarks {
         Points(self.scripts.iter().map(|script| script.points.0).sum())
     }
 
-    /// Returns whether the program has used a built-in service that implements what a script tests.
-    #[must_use]
-    pub fn has_used_service(&self) -> bool {
-        self.scripts.iter().any(|script| !script.services.is_empty())
-    }
-
     /// Returns the points that the submission has earned; `None` if it has no grade.
     #[must_use]
     pub fn earned(&self) -> Option<Points> {
@@ -214,6 +209,7 @@ mod tests {
             name: String::new(),
             points: Points::ONE,
             runs,
+            uses_shims: false,
             services: BTreeSet::new(),
             gaps: BTreeSet::new(),
             basis: Basis::default(),

@@ -14,7 +14,7 @@ use splitbrain_process::TimeMode;
 use splitbrain_protocols::{Protocol, raft};
 use splitbrain_script::Assignment;
 
-use crate::arguments::shared::{ReportFormat, WarningOptions, first_and_last, time_modes, workloads};
+use crate::arguments::shared::{ReportFormat, TIME_HELP, WarningOptions, first_and_last, time_modes, workloads};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -96,8 +96,7 @@ pub struct ExploreArguments {
     /// Maximum real time, in seconds, for shrinking one failure of --run or --script [default: 120 for episodes].
     #[arg(long, value_name = "SECONDS", requires = "program", conflicts_with_all = ["protocol", "plant", "scope"], allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 0..=u64::MAX))]
     pub shrink_limit: Option<u64>,
-    /// Clock mode (for tests).
-    #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), hide = true)]
+    #[arg(long, help = TIME_HELP, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
     pub time: TimeMode,
     /// Inclusive range of seeds to try, or a single seed. Each seed generates one fault schedule (a sequence of
     /// faults). A given seed generates the same schedule on every machine. With --calls, these are the numbers of

@@ -51,10 +51,15 @@ pub struct GradeArguments {
     /// Extra directory that sandboxed programs may read, such as a compiler installation. This option can be repeated.
     #[arg(long, value_name = "DIR")]
     pub share: Vec<PathBuf>,
-    /// Whether to run submissions in a sandbox. With `off`, the submitted programs run with all the permissions of your
-    /// user account.
-    #[arg(long = "box", value_name = "ON|OFF", value_enum, default_value_t = OnOrOff::On, hide_possible_values = true)]
-    pub sandbox: OnOrOff,
+    /// Sandbox for submissions. `on` requires one that protects your files. `weak` also accepts one in which a submission
+    /// can change the modes of your files, if the host has no better one. With `off`, the submitted programs run with all
+    /// the permissions of your user account.
+    #[arg(long = "box", value_name = "ON|WEAK|OFF", value_enum, default_value_t = SandboxChoice::On, hide_possible_values = true)]
+    pub sandbox: SandboxChoice,
+    /// How submissions get virtual time: `virtual` uses the supervisor. `shims` is for hosts without it, and preloads a
+    /// module into Python and Node.js, which reads no assertions. Grading never uses real time.
+    #[arg(long, value_name = "HOW", value_enum, default_value_t = GradingTime::Virtual, hide_possible_values = true)]
+    pub time: GradingTime,
     /// Number of runs to execute in parallel [default: number of CPUs].
     #[arg(long, short, value_name = "N", allow_negative_numbers = true, value_parser = whole_number::<NonZeroUsize>(1..=1_024))]
     pub jobs: Option<NonZeroUsize>,
@@ -81,13 +86,14 @@ pub struct GradeArguments {
 const MAX_OF_LIMIT: u64 = 1_000_000;
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum OnOrOff {
+pub enum SandboxChoice {
     On,
+    Weak,
     Off,
 }
 
-impl From<OnOrOff> for bool {
-    fn from(value: OnOrOff) -> Self {
-        value == OnOrOff::On
-    }
+#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum GradingTime {
+    Virtual,
+    Shims,
 }

@@ -9,7 +9,7 @@ use splitbrain_core::base::{Span, decimal, limits, parse_decimal, whole_number, 
 use splitbrain_process::TimeMode;
 
 use crate::arguments::run::{RunArguments, ShownPackets};
-use crate::arguments::shared::{WallLimits, WarningOptions, possible_model, time_modes, workloads};
+use crate::arguments::shared::{TIME_HELP, WallLimits, WarningOptions, possible_model, time_modes, workloads};
 
 #[derive(Subcommand)]
 #[command(defer = true)]
@@ -83,9 +83,7 @@ pub struct MaelstromArguments {
     /// Fraction of requests that must succeed: a number from 0 to 1, or `total` to require that all requests succeed.
     #[arg(long, value_name = "PART", value_parser = availability)]
     pub availability: Option<String>,
-    /// Clock that the nodes use: `virtual` (simulated time) or `wall` (real time). `auto` uses virtual time if `master`
-    /// can control the clock of every node, and real time otherwise (see `master help manual virtual-time`).
-    #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
+    #[arg(long, help = TIME_HELP, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
     pub time: TimeMode,
     /// Print each node's standard error after the run.
     #[arg(long)]

@@ -8,9 +8,12 @@ use splitbrain_checker::consistency::{Guarantee, ModelName};
 use splitbrain_checker::workload::{ConsistencyModel, MODELS};
 use splitbrain_core::base::{Span, limits, whole_number};
 use splitbrain_explore::planted::BUGS;
+use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 
-use crate::arguments::shared::{ParameterOptions, ReportFormat, WallLimits, WarningOptions, possible_model};
+use crate::arguments::shared::{
+    ParameterOptions, ReportFormat, TIME_HELP, WallLimits, WarningOptions, possible_model, time_modes,
+};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -38,6 +41,8 @@ pub struct CompareArguments {
     /// output.
     #[arg(long)]
     pub in_process: bool,
+    #[arg(long, help = TIME_HELP, value_name = "HOW", default_value = "auto", value_parser = time_modes(), conflicts_with = "in_process")]
+    pub time: TimeMode,
     /// Output format; `json` prints a single object.
     #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
     pub format: ReportFormat,
@@ -142,6 +147,8 @@ pub struct ShowArguments {
     /// name.
     #[arg(long, value_name = "NAME", conflicts_with = "protocol", hide_possible_values = true, value_parser = PossibleValuesParser::new(BUGS.iter().map(|bug| bug.name)))]
     pub plant: Option<String>,
+    #[arg(long, help = TIME_HELP, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
+    pub time: TimeMode,
     /// Title to show instead of the path (used by `master test`).
     #[arg(long, value_name = "TEXT", hide = true)]
     pub title: Option<String>,

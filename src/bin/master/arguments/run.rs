@@ -9,7 +9,7 @@ use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Notation;
 
-use crate::arguments::shared::{ParameterOptions, WallLimits, WarningOptions, time_modes};
+use crate::arguments::shared::{ParameterOptions, TIME_HELP, WallLimits, WarningOptions, time_modes};
 
 #[derive(Args, Default)]
 pub struct RunArguments {
@@ -35,9 +35,7 @@ pub struct RunArguments {
     /// output.
     #[arg(long)]
     pub in_process: bool,
-    /// Clock that the nodes use: `virtual` (simulated time) or `wall` (real time). `auto` uses virtual time if `master`
-    /// can control the clock of every node, and real time otherwise (see `master help manual virtual-time`).
-    #[arg(long, value_name = "HOW", default_value = "auto", value_parser = time_modes(), conflicts_with = "in_process")]
+    #[arg(long, help = TIME_HELP, value_name = "HOW", default_value = "auto", value_parser = time_modes(), conflicts_with = "in_process")]
     pub time: TimeMode,
     /// Save a record of the run (output, trace, history, logs, stacks at a failure) in this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]

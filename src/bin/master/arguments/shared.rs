@@ -112,13 +112,22 @@ impl WallLimits {
     }
 }
 
-/// The modes in which time passes, by their names. The help leaves out the last one, which is for tests.
-pub const TIME_MODES: [(&str, TimeMode); 4] =
-    [("auto", TimeMode::Auto), ("virtual", TimeMode::Virtual), ("wall", TimeMode::Wall), ("shims", TimeMode::Shims)];
+/// The modes in which time passes, by their names.
+const TIME_MODES: [(&str, TimeMode); 4] =
+    [("auto", TimeMode::Auto), ("virtual", TimeMode::Virtual), ("shims", TimeMode::Shims), ("wall", TimeMode::Wall)];
+
+/// The help of `--time`.
+pub(super) const TIME_HELP: &str = "How your programs keep time. `auto` and `virtual` simulate time with the supervisor; a \
+    run that has to do without it is undecided. `shims` accepts a module that is preloaded into Python and Node.js \
+    instead, and `wall` real time (see `master help manual virtual-time`)";
 
 /// Parses the name of a mode in which time passes.
 pub(super) fn time_modes() -> impl TypedValueParser<Value = TimeMode> {
-    let names = TIME_MODES.map(|(name, mode)| PossibleValue::new(name).hide(mode == TimeMode::Shims));
-    PossibleValuesParser::new(names)
+    PossibleValuesParser::new(TIME_MODES.map(|(name, _)| name))
         .map(|name| TIME_MODES.into_iter().find(|(known, _)| *known == name).expect("one of these names").1)
+}
+
+/// Returns the value of `--time` for a mode, or `None` for the default.
+pub fn time_value(mode: TimeMode) -> Option<&'static str> {
+    TIME_MODES.into_iter().find(|(_, known)| *known == mode && mode != TimeMode::Auto).map(|(name, _)| name)
 }

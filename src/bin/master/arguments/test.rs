@@ -7,10 +7,11 @@ use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Args, ColorChoice, ValueEnum};
 use splitbrain_core::base::{Shard, whole_number};
 use splitbrain_golden::{GoldenKind, SCRIPTS};
+use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Assignment;
 
-use crate::arguments::shared::{WallLimits, WarningOptions, first_and_last};
+use crate::arguments::shared::{TIME_HELP, WallLimits, WarningOptions, first_and_last, time_modes};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -105,6 +106,8 @@ pub struct TestArguments {
     /// [default: snapshots].
     #[arg(long, value_name = "DIR")]
     pub snapshots: Option<PathBuf>,
+    #[arg(long, help = TIME_HELP, value_name = "HOW", default_value = "auto", value_parser = time_modes())]
+    pub time: TimeMode,
     #[command(flatten)]
     pub limits: WallLimits,
     #[command(flatten)]

@@ -24,7 +24,8 @@ pub fn verdict_of(report: &SearchReport, options: WarningOptions) -> Verdict {
 }
 
 fn text_of(report: &SearchReport) -> String {
-    let with_seed = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found);
+    let time = report.time.as_deref();
+    let with_seed = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found, time);
     let mut text: String = report.found.iter().map(with_seed).collect();
     if report.broken_without_faults && !report.found.is_empty() {
         text += &prose("failed: the script fails without any fault, so nothing was searched; fix this first\n");
@@ -69,10 +70,11 @@ fn statistics(report: &SearchReport) -> String {
     format!("{tally}schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {digest}\n")
 }
 
-/// Returns `label` and what is wrong, the script that shows it, and the commands that repeat it.
-pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
+/// Returns `label` and what is wrong, the script that shows it, and the commands that repeat it. `time` is the value
+/// of `--time` for these.
+pub fn text_of_finding(label: &str, found: &ReportedSchedule, time: Option<&str>) -> String {
     let Some(path) = &found.saved else { return description(label, &found.text, found) };
-    let show = ShellCommand::new("master show").optional("--plant", found.plant).path(path);
+    let show = ShellCommand::new("master show").optional("--plant", found.plant).optional("--time", time).path(path);
     // The evidence of an impossible response names the command that shows what led to it.
     let evidence = found.text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
     let mut text = description(label, &evidence, found);
@@ -82,7 +84,7 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule) -> String {
     text += &format!("saved: {}\n", shell_word(path));
     // `master` runs the correct servers, which pass the script of a planted bug.
     if found.plant.is_none() {
-        text += &format!("repeat: {}\n", ShellCommand::new("master -v").script(path));
+        text += &format!("repeat: {}\n", ShellCommand::new("master -v").optional("--time", time).script(path));
     }
     if found.is_debuggable {
         text += &format!("debug: {}\n", ShellCommand::new("master debug").path(path));

@@ -7,12 +7,11 @@ use std::path::{Path, PathBuf};
 use splitbrain_commands::{ComparedSystem, Script};
 use splitbrain_core::base::{ShellCommand, Span, limits};
 use splitbrain_os::platform::platform;
-use splitbrain_process::TimeMode;
 
 use splitbrain_record::SCRIPT;
 use splitbrain_script::Assignment;
 
-use crate::arguments::{CompareArguments, RunArguments, TIME_MODES, WallLimits};
+use crate::arguments::{CompareArguments, RunArguments, WallLimits, time_value};
 
 /// Returns the command line that repeats this run.
 pub fn repeat_line(arguments: &RunArguments) -> String {
@@ -55,7 +54,6 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         limits,
         warnings,
     } = arguments;
-    let time_name = TIME_MODES.iter().find(|(_, mode)| mode == time && *mode != TimeMode::Auto).map(|(name, _)| name);
     let command = ShellCommand::new("master")
         .optional("--seed", seed.as_ref())
         .optional("--protocol", protocol.as_ref())
@@ -63,7 +61,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         .flag("--transcript", *transcript)
         .flag("--trace-hash", *trace_hash)
         .flag("--in-process", *in_process)
-        .optional("--time", time_name)
+        .optional("--time", time_value(*time))
         .flag("--fail-fast", *fail_fast)
         .flag("--strict", *strict)
         .flag("--deny-warnings", warnings.deny_warnings);
@@ -108,7 +106,7 @@ pub fn debug_line(
 
 /// Returns the command line that runs the script of a comparison on one of its systems.
 pub fn repeat_under_line(arguments: &CompareArguments, system: &ComparedSystem) -> String {
-    let CompareArguments { script, protocols: _, seed, parameters, in_process, format: _, limits, warnings } =
+    let CompareArguments { script, protocols: _, seed, parameters, in_process, time, format: _, limits, warnings } =
         arguments;
     let option = if matches!(system, ComparedSystem::BuiltIn(_)) { "--protocol" } else { "--system" };
     let command = ShellCommand::new("master")
@@ -116,6 +114,7 @@ pub fn repeat_under_line(arguments: &CompareArguments, system: &ComparedSystem) 
         .option(option, system.name())
         .arguments(Assignment::options(&parameters.set))
         .flag("--in-process", *in_process)
+        .optional("--time", time_value(*time))
         .flag("--deny-warnings", warnings.deny_warnings);
     with_script(command, limits, script.as_deref())
 }

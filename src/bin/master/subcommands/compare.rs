@@ -8,7 +8,6 @@ use splitbrain_container::Orphans;
 use splitbrain_core::base::{SystemError, ToolError, Verdict};
 use splitbrain_core::trace::{Memory, Sink};
 use splitbrain_orchestrator::Interruption;
-use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::{DiagnosticReport, Source};
 
@@ -116,7 +115,7 @@ fn run_once(
     let statistics = Statistics::default();
     let stderr = Memory::default();
     let spawner =
-        spawner(arguments.in_process, || processes(nodes, &arguments.limits, interruption).with_time(TimeMode::Auto));
+        spawner(arguments.in_process, || processes(nodes, &arguments.limits, interruption).with_time(arguments.time));
     let options = RunOptions {
         seed: arguments.seed,
         protocol: if let ComparedSystem::BuiltIn(protocol) = system { Some(protocol) } else { None },

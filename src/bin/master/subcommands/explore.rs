@@ -16,7 +16,7 @@ use splitbrain_explore::{
 };
 use splitbrain_process::{WallLimit, listen_for_signals};
 
-use crate::arguments::{ExploreArguments, ExploreCommand, ParameterOptions, WallLimits};
+use crate::arguments::{ExploreArguments, ExploreCommand, ParameterOptions, WallLimits, time_value};
 use crate::shared::findings::{check_out, print_report, verdict_of};
 use crate::shared::input::{Extent, read_source};
 use crate::shared::notes::note_first_values;
@@ -168,6 +168,7 @@ fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<S
 fn searched_part(arguments: &ExploreArguments, subject: &SearchSubject, script: Option<&Script>) -> SearchedPart {
     SearchedPart {
         search: search_line(arguments, subject),
+        time: time_value(arguments.time).map(str::to_owned),
         script_digest: script.map(SearchedPart::digest_of),
         seeds: SeedRange { shard: arguments.shard.unwrap_or(Shard::WHOLE), ..arguments.seeds },
         findings: arguments.findings.get(),
@@ -203,6 +204,7 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
         .flag("--majority-serves", arguments.majority_serves)
         .flag("--restart-after-full-disk", arguments.restart_after_full_disk)
         .optional("--shrink-limit", arguments.shrink_limit.map(|it| it.to_string()))
+        .optional("--time", time_value(arguments.time))
         .optional("--step-limit", step_limit.map(|it| it.to_string()))
         .option("--seeds", format!("{}..{}", seeds.first, seeds.last))
         .optional("--findings", Some(findings).filter(|findings| findings.get() > 1))

@@ -4,12 +4,12 @@ use std::path::{Path, PathBuf};
 
 use splitbrain_console::erase_progress;
 use splitbrain_container::{Orphans, ResourceLimits};
-use splitbrain_core::base::{ToolError, Verdict, counted};
+use splitbrain_core::base::{SystemError, ToolError, Verdict, counted};
 use splitbrain_grade::{BoxRules, Course, GradingEvent, SandboxKind, read_scripts, summary_line};
 use splitbrain_os::workers;
 use splitbrain_process::listen_for_signals;
 
-use crate::arguments::GradeArguments;
+use crate::arguments::{GradeArguments, GradingTime, SandboxChoice};
 use crate::shared::input::system_file;
 use crate::shared::output::{print_for_reader, prose, tell};
 use crate::shared::search_progress::ProgressLine;
@@ -68,14 +68,6 @@ pub fn grade(arguments: &GradeArguments) -> Result<Verdict, ToolError> {
     };
     tell(book.basis_line());
     tell(format_args!("written: {}", arguments.out.join("index.html").display()));
-    let using_services = book.submissions.iter().filter(|marks| marks.has_used_service()).count() as u64;
-    if using_services > 0 {
-        tell(format_args!(
-            "warning: {} used a built-in service that implements what a script tests; `services none` in the script \
-             makes such runs fail",
-            counted(using_services, "submission")
-        ));
-    }
     for line in book.gap_lines() {
         tell(line);
     }
@@ -122,19 +114,20 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
         scripts: read_scripts(scripts, goldens.as_deref(), program.as_deref(), system.as_ref(), skip)?,
         seeds: (first..=last).collect(),
         build: arguments.build.clone(),
-        rules: BoxRules { kind: sandbox_kind(arguments)?, limits, shared, hidden },
+        uses_shims: arguments.time == GradingTime::Shims,
+        rules: BoxRules { kind: sandbox_kind(arguments.sandbox)?, limits, shared, hidden },
         results: arguments.out.clone(),
         resume: arguments.resume,
         jobs: workers::count(arguments.jobs),
     })
 }
 
-fn sandbox_kind(arguments: &GradeArguments) -> Result<SandboxKind, ToolError> {
-    let kind = if arguments.sandbox.into() { SandboxKind::of_host()? } else { SandboxKind::Off };
-    if kind == SandboxKind::Landlock {
-        tell("note: this host refuses namespaces, so submissions run in a weaker sandbox; see `master doctor`");
+fn sandbox_kind(choice: SandboxChoice) -> Result<SandboxKind, SystemError> {
+    match choice {
+        SandboxChoice::On => SandboxKind::protecting_files(),
+        SandboxChoice::Weak => SandboxKind::of_host(),
+        SandboxChoice::Off => Ok(SandboxKind::Off),
     }
-    Ok(kind)
 }
 
 /// Returns the path of an option's directory without links.

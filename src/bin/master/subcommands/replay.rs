@@ -38,7 +38,7 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
             processes(directory, &arguments.limits, &interruption).with_time(time).knowing_loops(loops)
         });
         let result = splitbrain_orchestrator::replay(file, assumed, &mut *spawner, &interruption);
-        fallbacks.borrow_mut().extend(spawner.fallbacks().into_iter().map(|gap| gap.message));
+        fallbacks.borrow_mut().extend(spawner.fallbacks().into_iter().map(possible_cause));
         Ok::<_, ToolError>(result)
     };
     // A pipe can be read only once.
@@ -80,6 +80,15 @@ pub fn replay(arguments: &ReplayArguments) -> Result<Verdict, ToolError> {
             Ok(stop.verdict())
         }
     }
+}
+
+/// Words a fallback as a cause of a difference. A replay tries the shims by itself, and so has no `--time` to advise.
+fn possible_cause(fallback: Finding) -> String {
+    if fallback.code == Code::Unsupervised {
+        return "a program was replayed without the supervisor, and so with other random numbers; see `master doctor`"
+            .to_owned();
+    }
+    fallback.message
 }
 
 fn print_undecided(name: &dyn Display, reason: &str) -> Result<Verdict, ToolError> {

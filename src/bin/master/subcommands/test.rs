@@ -22,7 +22,7 @@ use splitbrain_os::workers;
 use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
-use crate::arguments::{Format, TestArguments};
+use crate::arguments::{Format, TestArguments, time_value};
 use crate::shared::golden_mode::mode;
 use crate::shared::input::system_file;
 use crate::shared::output::{print, tell};
@@ -69,6 +69,9 @@ fn suite(arguments: &TestArguments, mode: Mode, system: Option<SystemFile>) -> S
     }
     if arguments.warnings.deny_warnings {
         run_options.push("--deny-warnings".to_owned());
+    }
+    if let Some(time) = time_value(arguments.time) {
+        run_options.extend(["--time".to_owned(), time.to_owned()]);
     }
     run_options.extend(limit_options(&arguments.limits));
     Suite {

@@ -35,9 +35,9 @@ impl Command for AllowServices {
             name: "services",
             summary: "Set which Maelstrom services (built-in key-value stores and a timestamp oracle) the servers may \
                       use from now on.",
-            details: "NAME is lin-kv, seq-kv, lww-kv, lin-tso, `all` or `none`. By default, all services are allowed. \
-                      If a server sends a message to a service that is not allowed, the run ends with exit code 3. Use \
-                      this command to prevent the program under test from delegating its work to a service.",
+            details: "NAME is lin-kv, seq-kv, lww-kv, lin-tso, `all` or `none`. If a server sends a message to a \
+                      service that is not allowed, the run ends with exit code 3. Without this command, all services \
+                      are allowed, but `master grade` gives no points for using one that implements the tested workload.",
             example: "services seq-kv",
             ..CommandInfo::default()
         }

@@ -51,7 +51,8 @@ pub struct ScriptOutcome {
     pub omitted_checks: BTreeMap<&'static str, String>,
     /// The number of messages among servers and services.
     pub server_messages: u64,
-    /// The built-in services that servers have used, and that implement what clients asked of the servers.
+    /// The built-in services that implement what clients asked of the servers, and that these have used although no
+    /// `services` line had allowed it.
     pub tested_services: BTreeSet<NodeName>,
     /// Whether a command has needed the leader of servers that report no role.
     pub lacks_roles: bool,
@@ -168,7 +169,7 @@ impl Runner {
     /// Returns the built-in services to which the servers may have delegated the work under test.
     fn tested_services(&self) -> BTreeSet<NodeName> {
         let workloads = self.experiment.tested_workloads();
-        let mut services = self.cluster().used_services();
+        let mut services = self.cluster().services_used_by_default();
         services.retain(|service| workloads.iter().any(|workload| Service::implements(*service, workload)));
         services
     }

@@ -25,6 +25,8 @@ pub struct Endpoints {
     services: BTreeMap<NodeName, Service>,
     /// The services that the script does not allow.
     pub forbidden_services: BTreeSet<NodeName>,
+    /// The services that were used before the script said which it allows. `None` until it does.
+    pub used_before_rule: Option<BTreeSet<NodeName>>,
     /// The number of messages that servers and services have sent each other.
     pub server_messages: u64,
 }
@@ -87,10 +89,11 @@ impl SimulatedCluster {
         !self.endpoints.inboxes.is_empty()
     }
 
-    /// Returns the services that have received a message.
+    /// Returns the services that have received a message while the script had not said which it allows.
     #[must_use]
-    pub fn used_services(&self) -> BTreeSet<NodeName> {
-        self.endpoints.services.keys().copied().collect()
+    pub fn services_used_by_default(&self) -> BTreeSet<NodeName> {
+        let Endpoints { services, used_before_rule, .. } = &self.endpoints;
+        used_before_rule.clone().unwrap_or_else(|| services.keys().copied().collect())
     }
 
     /// Delivers a message to a node that the master emulates. A caller keeps it in its inbox, and a service answers

@@ -169,6 +169,7 @@ impl SimulatedCluster {
 
     /// Sets the built-in services that servers must not use.
     pub fn forbid_services(&mut self, services: BTreeSet<NodeName>) {
+        self.endpoints.used_before_rule = Some(self.services_used_by_default());
         self.endpoints.forbidden_services = services;
     }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_orchestrator::{NodeSpec, OptionRequirement, ProgramNetwork};
+use splitbrain_orchestrator::{NodeSpec, OptionRequirement, ProgramNetwork, Runtime};
 use splitbrain_os::features::{HostFeature, needs_linux};
 use splitbrain_os::platform::platform;
 
@@ -33,6 +33,9 @@ impl Processes {
         {
             return Err(unusable_option(option, "`master grade` chooses the user and the directory of its sandboxes"));
         }
+        if mode == TimeMode::OnlyShims {
+            return Err(no_virtual_time("that needs the supervisor, which `--time shims` rules out"));
+        }
         if !wants_virtual_time {
             let why = if mode == TimeMode::Auto { "`outside` selects real time" } else { "this run uses real time" };
             check_real_time_options(program, why)?;
@@ -41,15 +44,11 @@ impl Processes {
         let Some(reason) = HostFeature::Ptrace.refusal(&self.context.executable) else { return Ok(true) };
         let remedy = HostFeature::Ptrace.remedy();
         if mode == TimeMode::Virtual || self.context.lacks(HostFeature::NetworkDevices) {
-            let attempt = "run a TCP or UDP program in virtual time".to_owned();
-            return Err(SystemError { attempt, source: io::Error::other(format!("{reason}; {remedy}")) });
+            return Err(no_virtual_time(&format!("{reason}; {remedy}")));
         }
         check_real_time_options(program, &format!("{reason}; {remedy}"))?;
         log::warn!(target: PROCESSES, "programs with sockets fall back to real time: {reason}");
-        self.context.fallbacks.borrow_mut().insert(format!(
-            "programs with sockets run in real time on this host ({reason}), so the run may not repeat and assertions \
-             are off; {remedy}, or choose real time with `--time wall`"
-        ));
+        self.context.note_unsupervised("a program with sockets", Runtime::RealTime);
         Ok(false)
     }
 
@@ -82,6 +81,10 @@ impl Processes {
         }
         Ok(())
     }
+}
+
+fn no_virtual_time(why: &str) -> SystemError {
+    SystemError { attempt: "run a TCP or UDP program in virtual time".to_owned(), source: io::Error::other(why) }
 }
 
 /// Refuses the options of `run` that need virtual time. `why` says why this run has none.

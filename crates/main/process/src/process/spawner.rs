@@ -31,7 +31,8 @@ impl Spawner for Processes {
         let mut messages = Vec::from_iter(self.context.fallbacks.borrow().iter().cloned());
         let missing_protection = self.directories.values().find_map(NodeDirectories::missing_protection);
         messages.extend(missing_protection.map(|cause| cause.to_string()));
-        messages.into_iter().map(|message| Finding::new(Code::HostFallback, message)).collect()
+        let warnings = messages.into_iter().map(|message| Finding::new(Code::HostFallback, message));
+        self.context.unsupervised.borrow().iter().cloned().chain(warnings).collect()
     }
 
     fn missing_supervisor(&self) -> Option<String> {
@@ -197,7 +198,7 @@ impl Spawner for Processes {
         if let Some(option) =
             program.spec_of(name).and_then(|spec| spec.option_requiring(OptionRequirement::Supervisor))
         {
-            if ![TimeMode::Auto, TimeMode::Virtual].contains(&self.context.time_mode) {
+            if !self.context.time_mode.allows_supervisor() {
                 return Err(unusable_option(option, "it needs the supervisor, which this value of `--time` rules out"));
             }
             if let Some(why) = self.context.missing_supervisor() {

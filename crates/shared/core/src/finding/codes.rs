@@ -376,6 +376,11 @@ codes! {
         TruncatedState = "truncated-state",
     }
 
+    Undecided, HostFallback, Host {
+        /// A program has run without the supervisor, and `--time` has not asked for that.
+        Unsupervised = "unsupervised",
+    }
+
     Undecided, UnreadableAssertion, Host {
         /// A program has reported an assertion that cannot be read.
         AssertionUnreadable = "assertion-unreadable",

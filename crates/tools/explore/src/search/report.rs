@@ -38,6 +38,9 @@ pub struct SearchReport {
     pub release: String,
     /// The command line that searches all seeds on one machine.
     pub search: String,
+    /// The value of `--time`, unless it is the default. The found scripts need it too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time: Option<String>,
     /// A digest of the commands of the searched script, whose path alone does not identify it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script_digest: Option<Digest>,
@@ -205,6 +208,8 @@ fn kills_program(plan: &Plan) -> bool {
 pub struct SearchedPart {
     /// See [`SearchReport::search`].
     pub search: String,
+    /// See [`SearchReport::time`].
+    pub time: Option<String>,
     /// See [`SearchReport::script_digest`].
     pub script_digest: Option<Digest>,
     /// The seeds that were to be tried.
@@ -243,12 +248,13 @@ impl SearchReport {
         found: Vec<ReportedSchedule>,
         coverage: Coverage,
     ) -> Self {
-        let SearchedPart { search, script_digest, seeds: SeedRange { first, last, shard }, findings } = part;
+        let SearchedPart { search, time, script_digest, seeds: SeedRange { first, last, shard }, findings } = part;
         let shard = if shard == Shard::WHOLE { None } else { Some(shard.to_string()) };
         Self {
             version: REPORT_VERSION,
             release,
             search,
+            time,
             script_digest,
             shard,
             first,
@@ -496,7 +502,8 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
     for shard in shards {
         coverage.join(&shard.coverage);
     }
-    let SearchReport { release, search, script_digest, first, last, findings, mut accepted, .. } = shards[0].clone();
+    let SearchReport { release, search, time, script_digest, first, last, findings, mut accepted, .. } =
+        shards[0].clone();
     // A shard of a sweep that has ended early does not know all schedules.
     let last = shards.iter().map(|shard| shard.last).fold(last, u64::max);
     let counts: Vec<_> = shards.iter().map(|shard| shard.schedules).collect();
@@ -512,7 +519,7 @@ fn joined(shards: &[SearchReport]) -> SearchReport {
         None => (counts.iter().sum(), Vec::new()),
     };
     found.sort_by_key(|found| found.seed);
-    let part = SearchedPart { search, script_digest, seeds: SeedRange::all(first, last), findings };
+    let part = SearchedPart { search, time, script_digest, seeds: SeedRange::all(first, last), findings };
     let mut tally = Tally::default();
     for tried in shards.iter().flat_map(|shard| &shard.tried) {
         tally.add(tried);
@@ -581,7 +588,7 @@ mod tests {
             tried.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
             coverage.add(seed, &outcome.states);
         });
-        let part = SearchedPart { search: "explore".to_owned(), script_digest: None, seeds, findings };
+        let part = SearchedPart { search: "explore".to_owned(), time: None, script_digest: None, seeds, findings };
         SearchReport::new("1".to_owned(), part, schedules, found, coverage).with_tally(Tally::default())
     }
 

@@ -5,7 +5,7 @@
 use splitbrain_diagram::visible;
 
 use crate::marks::{Gradebook, Points, SubmissionMarks};
-use crate::reports::words::{columns, remarks};
+use crate::reports::words::{columns, first_reason};
 
 /// The characters with which a formula of a spreadsheet can begin.
 const FORMULA_SIGNS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
@@ -22,7 +22,7 @@ fn row(marks: &SubmissionMarks) -> Vec<String> {
     let number = |points: Option<Points>| points.map(|points| points.to_string()).unwrap_or_default();
     let mut cells = vec![cell(&marks.name), number(marks.earned()), marks.possible().to_string()];
     cells.extend(marks.scripts.iter().map(|script| number(script.earned())));
-    cells.push(cell(&remarks(marks).unwrap_or_default()));
+    cells.push(cell(&first_reason(marks).unwrap_or_default()));
     cells
 }
 

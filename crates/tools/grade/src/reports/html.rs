@@ -9,9 +9,7 @@ use splitbrain_core::base::counted;
 use splitbrain_diagram::{document, escaped};
 
 use crate::marks::{Gradebook, PAGE_FILE, Points, ScriptMarks, SubmissionMarks};
-use crate::reports::words::{
-    FailedRuns, NO_GRADE, REPORT, columns, failed_runs, has_passed, service_note, sign, total,
-};
+use crate::reports::words::{FailedRuns, NO_GRADE, REPORT, columns, failed_runs, has_passed, sign, total};
 
 const STYLE: &str = include_str!("index.css");
 const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? a system error prevented grading. \
@@ -20,10 +18,10 @@ const LEGEND: &str = "✓ all seeds passed · ✗ a seed failed · ? a system er
 /// Returns `index.html`.
 pub(super) fn index(book: &Gradebook) -> String {
     let sections: String = book.submissions.iter().enumerate().map(|(place, marks)| section(place, marks)).collect();
-    let (overview, notes, table) = (overview(book), service_notes(book), table(book));
+    let (overview, table) = (overview(book), table(book));
     let gaps: String =
         book.gap_lines().iter().map(|line| format!("<p class=\"text ungraded\">{}</p>\n", escaped(line))).collect();
-    let notes = format!("<p class=\"faint\">{}</p>\n{notes}{gaps}", escaped(&book.basis_line()));
+    let notes = format!("<p class=\"faint\">{}</p>\n{gaps}", escaped(&book.basis_line()));
     let body = format!(
         "<main>\n<h1>Grades</h1>\n<p>{overview}</p>\n{notes}<p class=\"faint\">{LEGEND}</p>\n{table}{sections}</main>\n"
     );
@@ -41,18 +39,6 @@ fn overview(book: &Gradebook) -> String {
         parts.push(format!("<strong class=\"ungraded\">{ungraded} without a grade</strong>"));
     }
     parts.join(", ")
-}
-
-/// Lists the submissions that have used a service which does the work that a script tests.
-fn service_notes(book: &Gradebook) -> String {
-    let of_submission = |marks: &SubmissionMarks| -> String {
-        let note = |script: &ScriptMarks| {
-            let text = escaped(&format!("{}, {}: {}", marks.name, script.name, service_note(script)?));
-            Some(format!("<p><strong class=\"text ungraded\">{text}</strong></p>\n"))
-        };
-        marks.scripts.iter().filter_map(note).collect()
-    };
-    book.submissions.iter().map(of_submission).collect()
 }
 
 fn table(book: &Gradebook) -> String {

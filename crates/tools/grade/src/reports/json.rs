@@ -15,9 +15,7 @@ use splitbrain_diagram::visible;
 use splitbrain_golden::Basis;
 
 use crate::marks::{Gradebook, Points, RunGrade, ScriptMarks, SubmissionMarks};
-use crate::reports::words::{
-    NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, has_passed, seeds_passed, service_note, total,
-};
+use crate::reports::words::{NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, has_passed, seeds_passed, total};
 
 /// The version of `grades.json`.
 const GRADES_VERSION: u32 = 1;
@@ -112,7 +110,6 @@ pub(super) fn gradescope(marks: &SubmissionMarks) -> String {
 
 fn gradescope_test(script: &ScriptMarks) -> Value {
     let mut lines = vec![seeds_passed(script)];
-    lines.extend(service_note(script));
     lines.extend(script.warnings());
     for runs in failed_runs(script) {
         lines.push(format!("{}: {}", runs.label(), visible(&runs.reason)));

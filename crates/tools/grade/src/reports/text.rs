@@ -9,7 +9,7 @@ use splitbrain_diagram::visible;
 use textwrap::core::display_width;
 
 use crate::marks::{RunGrade, SCRIPT_FILE, ScriptMarks, SubmissionMarks};
-use crate::reports::words::{NO_GRADE, NO_GRADE_ADVICE, failed_runs, remarks, seeds_passed, service_note, sign, total};
+use crate::reports::words::{NO_GRADE, NO_GRADE_ADVICE, failed_runs, first_reason, seeds_passed, sign, total};
 
 const EVIDENCE_ADVICE: &str = "\
 Each evidence directory contains:
@@ -34,7 +34,7 @@ pub fn summary_line(marks: &SubmissionMarks, name_width: usize) -> String {
     let points_width = earned_width + " of ".len() + possible.len();
     let points =
         marks.earned().map_or_else(|| NO_GRADE.to_owned(), |earned| format!("{earned:<earned_width$} of {possible}"));
-    match remarks(marks) {
+    match first_reason(marks) {
         Some(reason) => format!("{name}{padding}  {points:<points_width$}   {}", visible(&reason)),
         None => format!("{name}{padding}  {points}"),
     }
@@ -60,19 +60,22 @@ fn script_lines(script: &ScriptMarks) -> Vec<String> {
         script.earned().map_or_else(|| NO_GRADE.to_owned(), |earned| format!("{earned} of {} points", script.points));
     let mut lines = vec![format!("{} {}: {points}, {}", sign(script), script.name, seeds_passed(script))];
     lines.extend(script.basis_line().map(|basis| format!("    {basis}")));
-    lines.extend(service_note(script).map(|note| format!("    note: the program {note}")));
     lines.extend(script.warnings().map(|warning| format!("    {warning}")));
     for failure in failed_runs(script) {
         lines.push(format!("    {}: {}", failure.label(), failure.reason));
         lines.extend(failure.other_lines().map(|line| format!("      {line}")));
         if let Some(evidence) = failure.evidence {
             lines.push(format!("      evidence: {}", evidence.display()));
-            lines.push(format!("      repeat:   {}", repeat_command(evidence, failure.seeds[0])));
+            lines.push(format!("      repeat:   {}", repeat_command(script, evidence, failure.seeds[0])));
         }
     }
     lines.iter().map(|line| visible(line)).collect()
 }
 
-fn repeat_command(evidence: &Path, seed: u64) -> String {
-    ShellCommand::new("master").script(evidence.join(SCRIPT_FILE)).option("--seed", seed.to_string()).to_string()
+fn repeat_command(script: &ScriptMarks, evidence: &Path, seed: u64) -> String {
+    ShellCommand::new("master")
+        .script(evidence.join(SCRIPT_FILE))
+        .option("--seed", seed.to_string())
+        .optional("--time", script.uses_shims.then_some("shims"))
+        .to_string()
 }

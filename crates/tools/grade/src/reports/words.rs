@@ -69,23 +69,6 @@ pub(super) fn first_reason(marks: &SubmissionMarks) -> Option<String> {
     })
 }
 
-/// Returns the note that a program has used services which do the work that a script tests.
-pub(super) fn service_note(script: &ScriptMarks) -> Option<String> {
-    let names: Vec<_> = script.services.iter().map(ToString::to_string).collect();
-    match &names[..] {
-        [] => None,
-        [name] => Some(format!("uses the built-in service {name}, which implements what the script tests")),
-        _ => Some(format!("uses the built-in services {}, which implement what the script tests", names.join(", "))),
-    }
-}
-
-/// Returns what the teacher reads in the line of a submission: the notes on services, and the [`first_reason`]. The notes
-/// come first, because a terminal cuts the line off.
-pub(super) fn remarks(marks: &SubmissionMarks) -> Option<String> {
-    let notes = marks.scripts.iter().filter_map(|script| Some(format!("{}: {}", script.name, service_note(script)?)));
-    notes.chain(first_reason(marks)).reduce(|line, remark| format!("{line}; {remark}"))
-}
-
 fn loss(script: &ScriptMarks) -> Option<String> {
     // A script that is worth nothing can fail without a loss.
     if script.points.0 == 0 {

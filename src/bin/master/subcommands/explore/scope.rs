@@ -38,7 +38,7 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
     let checks = (outcome.verdict() == Verdict::Passed).then_some(&checks);
     print(match arguments.format {
         ReportFormat::Human => {
-            let finding = found.as_ref().map(|found| text_of_finding("", found));
+            let finding = found.as_ref().map(|found| text_of_finding("", found, None));
             let load = counted(u64::from(scope.operations), "operation");
             let grounds = checks.map(|checks| format!("evidence: {checks}; load: up to {load} in each schedule\n"));
             finding.unwrap_or_default() + &prose(&outcome.summary()) + &grounds.unwrap_or_default()

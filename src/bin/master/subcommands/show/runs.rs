@@ -82,6 +82,9 @@ impl Viewer<'_> {
             Some(_) if !arguments.parameters.set.is_empty() => {
                 return Err(ToolError::usage("--set needs a script; a saved run is only shown"));
             }
+            Some(_) if arguments.time != TimeMode::Auto => {
+                return Err(ToolError::usage("--time needs a script; a saved run is only shown"));
+            }
             Some(trace) => {
                 if let Some(watch) = &watch {
                     watch.read(&trace);
@@ -152,7 +155,9 @@ impl Viewer<'_> {
         let prepare_logs = || syscalls::prepare_logs(arguments, &script.statements, self.directory, &nodes);
         let syscall_logs = arguments.syscalls.then(prepare_logs).transpose()?;
         let spawner = match syscall_logs.clone() {
-            Some(logs) => Box::new(processes(nodes, &arguments.limits, interruption).logging_syscalls(logs)),
+            Some(logs) => Box::new(
+                processes(nodes, &arguments.limits, interruption).with_time(arguments.time).logging_syscalls(logs),
+            ),
             None => self.spawner(in_process, nodes, RunLoops::default()),
         };
         let file = File::create(trace).map_err(SystemError::while_trying(|| format!("write {}", trace.display())))?;
@@ -188,7 +193,7 @@ impl Viewer<'_> {
     pub(super) fn spawner(&self, in_process: bool, nodes: PathBuf, loops: RunLoops) -> Box<dyn Spawner> {
         let correct = spawner(in_process, || {
             processes(nodes, &self.arguments.limits, self.interruption)
-                .with_time(TimeMode::Auto)
+                .with_time(self.arguments.time)
                 .saving_stacks()
                 .knowing_loops(loops)
         });

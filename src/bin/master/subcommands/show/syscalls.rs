@@ -12,7 +12,7 @@ use splitbrain_diagram::{Diagram, View};
 use splitbrain_process::SyscallLogs;
 use splitbrain_script::nearest;
 
-use crate::arguments::ShowArguments;
+use crate::arguments::{ShowArguments, time_value};
 use crate::shared::output::tell;
 
 /// Refuses the options that cannot work with `--syscalls`.
@@ -124,7 +124,7 @@ pub fn check_nodes(
 }
 
 fn show_command(arguments: &ShowArguments) -> ShellCommand {
-    with_script(ShellCommand::new("master show"), arguments)
+    with_script(ShellCommand::new("master show"), arguments).optional("--time", time_value(arguments.time))
 }
 
 fn with_script(command: ShellCommand, arguments: &ShowArguments) -> ShellCommand {
