@@ -11,6 +11,7 @@
 //! A violation is reported at once, so that a later error cannot lose it. A check that has nothing to examine is
 //! skipped, and named in the outcome of the run.
 
+use splitbrain_checker::history::Call;
 use splitbrain_core::base::{Verdict, counted};
 use splitbrain_core::finding::{Code, Finding, GapKind, Severity};
 use splitbrain_core::wording::RunWarning;
@@ -63,9 +64,9 @@ struct Procedure<'p> {
 }
 
 pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
-    // This is noted before the procedure adds operations of its own.
-    let script = ScriptOperations::of(evidence);
+    let position = evidence.position();
     let summary = check_everything(experiment, evidence, &mut conclude)?;
+    let script = ScriptOperations::of(evidence, position);
     note_what_servers_hide(experiment);
     if experiment.settings().server_program.has_unknown_agreement() {
         return experiment.warn(&RunWarning::AgreementUnknown);
@@ -226,6 +227,7 @@ impl Procedure<'_> {
         {
             self.take(experiment, CHAINS, fork)?;
         }
+        let has_responses = ScriptOperations::of(self.evidence, position) == ScriptOperations::SomeSucceeded;
         for check in self.checks.clone() {
             if self.summary.violated.contains(&check.name) {
                 continue;
@@ -236,11 +238,13 @@ impl Procedure<'_> {
                 _ => continue,
             };
             let is_reported = [PROGRESS, DURABLE].iter().any(|name| self.summary.violated.contains(name));
+            // A check that was skipped at first is the only one to see the responses that the script has got meanwhile.
+            let is_relied_on = self.has_held(check.name) || has_responses && self.summary.skipped.contains(&check.name);
             match &outcome {
                 // The wrong response is the one that a probe or a read has just failed on.
                 CheckOutcome::Violated(_) if is_reported && check.name == LINEARIZABLE => self.withdraw(check.name),
                 CheckOutcome::Violated(_) => self.take(experiment, check.name, outcome)?,
-                CheckOutcome::Undecided(cause) if cause.kind != GapKind::NoEvidence && self.has_held(check.name) => {
+                CheckOutcome::Undecided(cause) if cause.kind != GapKind::NoEvidence && is_relied_on => {
                     self.take(experiment, check.name, outcome)?;
                 }
                 CheckOutcome::Undecided(_) | CheckOutcome::Held(_) | CheckOutcome::NotApplicable(_) => {}
@@ -355,7 +359,7 @@ fn note_what_servers_hide(experiment: &mut Experiment) {
     }
 }
 
-/// What has become of the operations before `verify all`.
+/// What has become of the operations of the script. One that was pending may have succeeded during `verify all`.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ScriptOperations {
     None,
@@ -365,8 +369,11 @@ enum ScriptOperations {
 }
 
 impl ScriptOperations {
-    fn of(evidence: &Evidence) -> Self {
-        let operations = evidence.operations();
+    /// Leaves out the probes of the procedure, which began at `position`. A workload goes on during it.
+    fn of(evidence: &Evidence, position: u64) -> Self {
+        let all = evidence.operations();
+        let is_of_script = |call: &&Call| call.begun.number <= position || call.workload.is_some();
+        let operations: Vec<_> = all.iter().filter(is_of_script).collect();
         if operations.is_empty() {
             Self::None
         } else if operations.iter().any(|call| call.succeeded().is_some() || call.is_mismatch()) {
