@@ -28,12 +28,7 @@ struct Row {
 const SOUND: Row = Row { kind: GapKind::Other, options: "", before: "", after: "", code: 0, words: "" };
 
 const ROWS: [Row; 12] = [
-    Row {
-        kind: GapKind::Sanitizer,
-        after: "expect exec s1 \"echo WARNING: DATA RACE\" contains RACE",
-        words: "race detector",
-        ..SOUND
-    },
+    Row { kind: GapKind::Sanitizer, after: "exec s1 \"./checks-leaks\"", words: "leak detection", ..SOUND },
     Row {
         kind: GapKind::NoEffect,
         before: "kill s1\npause s1\nrestart s1",
@@ -43,9 +38,9 @@ const ROWS: [Row; 12] = [
     },
     Row {
         kind: GapKind::NoEvidence,
-        after: "snapshot end parts=output",
+        after: "expect not output s1 contains CORRUPT",
         code: 5,
-        words: "captures no output",
+        words: "buffer",
         ..SOUND
     },
     Row {
@@ -100,7 +95,7 @@ const ROWS: [Row; 12] = [
     },
     Row {
         kind: GapKind::Other,
-        after: "run \"sleep 1 network=ip\"\nrun \"sleep 1\" network=ip",
+        options: "\nrun \"sleep 1 network=ip\"\nrun \"sh server.sh\" network=ip",
         words: "is passed to the program",
         ..SOUND
     },
@@ -108,8 +103,12 @@ const ROWS: [Row; 12] = [
 
 const SERVER: &str = r#"
 [ -z "$STORE" ] || { cat "$STORE"; echo value >"$STORE"; }
+[ -z "$RACES" ] || echo "WARNING: DATA RACE" >&2
 exec sleep 1000
 "#;
+
+/// It exits without the check for leaks, which would fail under the supervisor.
+const CHECKS_LEAKS: &str = "#include <unistd.h>\nint main(void) { _exit(0); }\n";
 
 /// The subcommands that run a script with a program, each with the reports that it writes.
 const COLUMNS: [(&str, &[&str]); 10] = [
@@ -140,6 +139,10 @@ impl Row {
         directory.write("scripts/s.txt", &script);
         directory.write("server.sh", SERVER);
         directory.write("ada/server.sh", SERVER);
+        if self.kind == GapKind::Sanitizer {
+            directory.write("leaks.c", CHECKS_LEAKS);
+            directory.shell("gcc -fsanitize=leak leaks.c -o checks-leaks && cp checks-leaks ada");
+        }
         directory
     }
 
@@ -158,15 +161,17 @@ impl Row {
         for (arguments, reports) in COLUMNS {
             let is_grade = arguments.starts_with("grade");
             let mut cells = vec![(arguments.to_owned(), if is_grade { 0 } else { self.code })];
-            if self.code == 0 || is_grade {
+            if self.code == 0 || is_grade && self.code != 1 {
                 cells.push((format!("{arguments} --deny-warnings"), self.code.max(1)));
             }
             for (arguments, code) in cells {
                 let output = self.master(&directory, &arguments);
                 let annotates = |line: &str| line.starts_with("::") && line.contains(self.words);
+                // A failure is no gap, and so has no such kind.
+                let has_kind = self.code == 1 || output.contains(&format!("\"kind\":\"{}\"", self.name()));
                 let is_right = output.starts_with(&format!("exit code: {code}\n"))
                     && output.split_whitespace().collect::<Vec<_>>().join(" ").contains(self.words)
-                    && (!arguments.contains("json") || output.contains(&format!("\"kind\":\"{}\"", self.name())))
+                    && (!arguments.contains("json") || has_kind)
                     && (!arguments.contains("github") || output.lines().any(annotates))
                     && reports.iter().all(|report| directory.read(report).contains(self.words));
                 if !is_right {
@@ -182,11 +187,19 @@ impl Row {
     }
 }
 
-#[needs(cc, namespaces, ptrace)]
+#[needs(cc, "gcc with liblsan.a", namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn each_gap_reaches_the_verdict_and_the_reports_of_each_subcommand() {
     let wrong: Vec<_> = ROWS.iter().flat_map(Row::wrong_cells).collect();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[needs(ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_race_in_a_server_fails_each_subcommand() {
+    let wrong = Row { options: "env=\"RACES=yes\"", code: 1, words: "race detector", ..SOUND }.wrong_cells();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
