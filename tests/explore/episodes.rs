@@ -96,7 +96,7 @@ fn outage_is_detected_but_a_slow_start_passes() {
     let report = explore(&project, "--seeds 1..2", &slow, 0);
     assert_eq!(report["tried"]["checks"]["liveness"], 2, "{report}");
     let report = explore(&project, "--seeds 1..4 --recovery-limit 5s --shrink-limit 0", &slow, 1);
-    assert_eq!(report["found"][0]["kind"], "no service");
+    assert_eq!(report["found"][0]["kind"], "no-service");
 }
 
 #[needs(cc, ptrace)]
@@ -108,7 +108,7 @@ fn a_store_without_failover_passes_unless_a_majority_must_serve() {
         [1, 2].map(|jobs| explore(&project, &format!("--faults survivable --seeds 1..3 -j {jobs}"), &script, 0));
     assert_eq!(one, two);
     let report = explore(&project, "--faults stops --seeds 1..20 --majority-serves --shrink-limit 0", &script, 1);
-    assert_eq!(report["found"][0]["kind"], "no service");
+    assert_eq!(report["found"][0]["kind"], "no-service");
 }
 
 #[needs(cc, ptrace)]
@@ -146,7 +146,7 @@ fn most_faults_hit_the_leader_that_role_names() {
 fn a_server_may_hang_after_a_full_disk_only_if_the_user_allows_it() {
     let (project, script) = (fragile_project(), store("frozen", 1, WORKLOAD));
     let found = &explore(&project, "--faults disks --seeds 1..30 --shrink-limit 0", &script, 1)["found"][0];
-    assert!(found["kind"] == "no service" && found["script"].as_str().unwrap().contains("disk s1 full"), "{found}");
+    assert!(found["kind"] == "no-service" && found["script"].as_str().unwrap().contains("disk s1 full"), "{found}");
     explore(&project, &format!("--faults disks --seeds {} --restart-after-full-disk", found["seed"]), &script, 0);
 }
 

@@ -159,7 +159,8 @@ fn requests_that_miss_the_faults_are_a_warning_unless_the_search_tests_recovery(
         ("put c1 x 1\nnemesis for 3s", "all", Some("met no request")),
         ("workload lin-kv rate=20 time=1s\nwait 2s\nnemesis for 3s", "all", Some("met no request")),
         ("nemesis for 3s\nworkload lin-kv rate=20 time=1s", "all", Some("met no request")),
-        ("put c1 x 1\nworkload lin-kv rate=20 time=2s\nnemesis for 10s", "all", Some(IDLE)),
+        // The first fault may keep the only server away until the workload ends, so some writes come before it.
+        ("put c1 x 1\nworkload lin-kv rate=20 time=3s\nwait 1s\nnemesis for 10s", "all", Some(IDLE)),
         ("put c1 x 1\nnemesis for 3s", "power", Some(NOT_READ)),
         ("put c1 x 1\nnemesis for 3s\nget c1 x", "power", None),
     ] {
