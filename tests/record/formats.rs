@@ -94,6 +94,10 @@ fn printed_by(transcript: &str) -> String {
         if block_has_negation && line.ends_with(", and prints nothing") {
             return None;
         }
+        // This is the code of an expected failure, whose `!` need not begin the line above.
+        if line.starts_with("         | state-of-") {
+            return None;
+        }
         // A command that must fail prints nothing.
         line.strip_prefix("         | ").filter(|_| !must_fail).map(|text| (is_at_console, text))
     });

@@ -55,6 +55,8 @@ fn a_run_that_passes_has_hints_on_standard_error_only() {
     ] {
         let output = run(&["--transcript"], bug, "nodes 2\ncall n0 {\"type\":\"echo\"}\nwait 90ms\n");
         let (transcript, errors) = output.split_once("stderr:\n").expect("both streams");
+        // The missing response is a finding about the script, and no hint.
+        let transcript = transcript.replace(" ! failed-without-fault\n", "");
         assert!(transcript.starts_with("exit code: 0\n") && !transcript.contains(" ! "), "{output}");
         assert!(errors.contains(told), "{output}");
     }
