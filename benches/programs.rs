@@ -106,7 +106,7 @@ fn microseconds_an_echo(words: &[&str], pause: Duration) -> f64 {
     let (mut input, output) = (server.stdin.take().expect("a pipe"), server.stdout.take().expect("a pipe"));
     if words[0] == MASTER {
         let config = SupervisorConfig {
-            backups: None,
+            own_files: None,
             may_patch: true,
             stress_interval_us: None,
             debug_link: None,

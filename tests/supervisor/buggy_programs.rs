@@ -73,7 +73,7 @@ fn a_loop_is_ended_by_cpu_time_and_its_line_is_named() {
         stress_interval_us: None,
         debug_link: None,
         wiped_after_incarnation: None,
-        backups: None,
+        own_files: None,
         stacks: None,
         emulated_mounts: None,
         user_ids: None,

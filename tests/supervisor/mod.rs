@@ -8,7 +8,6 @@ mod any_program;
 mod assertions;
 #[cfg(has_supervisor)]
 mod autobind;
-mod backups;
 #[cfg(has_supervisor)]
 mod batches;
 #[cfg(has_supervisor)]
@@ -39,8 +38,6 @@ mod drive;
 #[cfg(has_supervisor)]
 mod drive_examples;
 #[cfg(has_supervisor)]
-mod host_entries;
-#[cfg(has_supervisor)]
 mod host_independence;
 #[cfg(has_supervisor)]
 mod hosts;
@@ -59,6 +56,8 @@ mod missed_checks;
 mod named_services;
 mod names;
 mod node_commands;
+#[cfg(has_supervisor)]
+mod own_files;
 mod pauses;
 mod polling;
 #[cfg(has_supervisor)]

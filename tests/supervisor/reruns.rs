@@ -10,7 +10,6 @@ use crate::support::binary::{Run, golden, master_in};
 use crate::support::compiler::compiled;
 use crate::support::project::Project;
 use crate::support::pseudo_terminal::seen::Seen;
-use crate::support::waiting::wait_until;
 
 const CLUSTER: &str = "run \"sleep 1000\" network=ip\ncluster servers=2\n";
 const SPIN: &str = "exec s1 \"./counter\"\n";
@@ -51,7 +50,8 @@ fn assert_once(output: &str, parts: &[&str]) {
 #[needs(diff, sed, cc, namespaces, ptrace)]
 #[test]
 fn everything_before_the_loop_happens_once_and_records_are_equal() {
-    let edits = "mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g";
+    let edits = "mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g; \
+                 cat d/f log state > {data}/seen";
     // Finding the loop takes a second of CPU time, so only CI meets it again and compares two records.
     let has_all_cases = runs_all_cases();
     let later_loop = if has_all_cases { "kill s2\nrestart s2\nexec s2 \"./counter\"\n" } else { "" };
@@ -61,11 +61,12 @@ fn everything_before_the_loop_happens_once_and_records_are_equal() {
          exec s2 \"sh -c '{edits}'\"\ncrash s1\nrestart s1\n{SPIN}{later_loop}"
     ));
     for record in sample(2, ["a", "b"]) {
-        project.shell("rm -rf d; echo old > log; echo 1 > state");
+        project.shell("echo old > log; echo 1 > state");
         let output = golden(&project.run_line(&format!("--out {record} s.txt")));
         assert_once(&output, &["exit code: 1\n", "created\n", "failed: "]);
         assert!(!output.contains("may not repeat"), "{output}");
-        assert_eq!(project.shell("test ! -e a/nodes/changed-files; cat d/f log state"), "new\nold\nnew\n11\n");
+        assert_eq!(project.shell("test ! -e a/nodes/file-uses; cat a/nodes/s2/files/seen"), "new\nold\nnew\n11\n");
+        assert_eq!(project.shell("test ! -e d; cat log state"), "old\n1\n");
     }
     if has_all_cases {
         project.shell("diff -r a b");
@@ -76,29 +77,15 @@ fn everything_before_the_loop_happens_once_and_records_are_equal() {
     project.shell("test ! -e a/nodes/spin-loops.json");
 }
 
-#[needs(cmp, cc, namespaces, ptrace)]
-#[test]
-fn a_change_that_cannot_be_undone_leaves_all_files_and_a_warning() {
-    for line in sample(2, ["mv mine copy", "cp mine copy; echo > mine"]) {
-        let project = spinning_after(line);
-        project.shell("seq 200000 > mine");
-        let warning = ["this run may not repeat: s1", "because a program has changed `mine`"];
-        assert_once(&golden(&project.run_line("--out a s.txt")), &warning);
-        assert_once(&project.shell("seq 200000 | cmp - copy; cat a/trace.jsonl"), &warning);
-    }
-}
-
 #[needs(cc, namespaces, ptrace)]
 #[test]
-#[ignore = "slow"]
-fn a_file_that_another_program_has_changed_is_left_alone() {
-    let project = spinning_after("echo 1 >> log; touch asked; until test -e done; do sleep 0.001; done; echo 2 >> log");
-    project.shell("echo old > log");
-    let run = Run::start_in(project.path(), &["s.txt"], "");
-    wait_until("the node asks", || project.has("asked"));
-    project.shell("echo theirs >> log; touch done");
-    assert_once(&golden(&run.end()), &["exit code: 0\n", "a program outside the run may have changed `log`"]);
-    assert_eq!(project.shell("test -e asked; cat log"), "old\n1\ntheirs\n2\n");
+fn a_change_of_a_shared_file_is_not_repeated_and_leaves_a_warning() {
+    let project = spinning_after("echo new >> mine");
+    project.shell("echo old > mine; sed -i 's/network=ip/& share=./' s.txt");
+    let warning = ["this run may not repeat: s1", "because a program has changed the shared file `mine`"];
+    assert_once(&golden(&project.run_line("--out a s.txt")), &warning);
+    assert_once(&project.read("a/trace.jsonl"), &warning);
+    assert_eq!(project.read("mine"), "old\nnew\n");
 }
 
 #[needs(cc, namespaces, ptrace)]

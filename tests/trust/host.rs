@@ -9,10 +9,8 @@ mod full_tmpdir;
 mod helper_configs;
 mod killed_master;
 mod listeners;
-mod moved_files;
 mod read_only_directories;
 mod socket_families;
-mod unprotected_files;
 mod unreadable_submissions;
 mod unsupervised;
 

@@ -131,9 +131,7 @@ pub fn assert_left(temporary: &Path, output: &Output) {
         // It was killed, and a process that outlives it does the rest.
         holds_within(BOUND, || left().is_empty());
     }
-    let mut left = left();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    left.retain(|path| !errors.contains(&format!("; saved in {}\n", path.display())));
+    let left = left();
     match record_of(output) {
         Some(record) => {
             let kept = record.parent().expect("all records have a folder");

@@ -217,13 +217,8 @@ fn a_sound_script_passes_each_subcommand_with_denied_warnings() {
 fn the_table_has_every_kind_and_every_subcommand() {
     let source = include_str!("../../../crates/shared/core/src/finding/mod.rs");
     let body = source.split_once("pub enum GapKind {").unwrap().1.split_once("\n}").unwrap().0;
-    let kinds: Vec<_> = body
-        .lines()
-        .filter(|it| !it.contains("//"))
-        .filter_map(|it| it.trim().strip_suffix(','))
-        // Only a search has this one, so `explore/applications.rs` tests it.
-        .filter(|kind| *kind != "InheritedFiles")
-        .collect();
+    let kinds: Vec<_> =
+        body.lines().filter(|it| !it.contains("//")).filter_map(|it| it.trim().strip_suffix(',')).collect();
     assert_eq!(kinds, ROWS.map(|row| format!("{:?}", row.kind)));
     for row in ROWS {
         assert!(read_page("docs/writing/verdicts.md").contains(&format!("\n| `{}` |", row.name())));

@@ -290,7 +290,6 @@ impl Runner {
         if statement.and_nested().all(takes_time) {
             interruption.cancellation().allow();
         }
-        self.experiment.cluster_mut().note_interaction();
         let result = self.perform(statement, |runner, statement| {
             runner.run(statement)?;
             runner.experiment.report_sanitizer_gaps()?;

@@ -14,7 +14,7 @@ use splitbrain_orchestrator::Interruption;
 use splitbrain_os::children::ResidentChild;
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_os::workers::Worker;
-use splitbrain_record::{KeptRecords, saved_files};
+use splitbrain_record::KeptRecords;
 
 use crate::accepting::accept;
 use crate::case::{Case, TRANSCRIPT};
@@ -339,7 +339,6 @@ impl CaseRuns<'_> {
         let CaseRunner { starter, temporary, resident, .. } = self.runner;
         let run = starter.run(self.case, seed, has_golden_files, temporary, &mut resident.borrow_mut())?;
         self.wall += run.wall_time;
-        self.notices.extend(saved_files(run.record.path()).lines().map(str::to_owned));
         Ok(run)
     }
 }

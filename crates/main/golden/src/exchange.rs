@@ -11,7 +11,6 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
-use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -32,8 +31,6 @@ const MAX_OUTPUT_BYTES: usize = 64 << 20;
 pub struct RunRequest {
     /// The pid of `master test`. The run exits when that process does.
     pub parent: i32,
-    /// When the first run began, since 1970. Newer files are the work of nodes, so no run saves them before a removal.
-    pub backup_cutoff: Option<Duration>,
     /// Whether the output is compared with golden files, or may become them.
     pub has_golden_files: bool,
 }

@@ -113,6 +113,9 @@ impl CaseJudge<'_> {
         if is_comparable && !differences.is_empty() {
             // These say how the case has failed. One that lacks only some of its golden files differs.
             outcome.status = if existing.is_empty() { CaseStatus::New } else { CaseStatus::Differs };
+            if outcome.status == CaseStatus::Differs {
+                outcome.stderr.extend(script.file_hints.iter().map(|hint| format!("note: {}\n", hint.message)));
+            }
             match status_with(&[]) {
                 _ if !self.suite.may_write() => {}
                 CaseStatus::Passed(_) if differences.iter().all(GoldenDifference::must_be_edited) => {}

@@ -20,7 +20,6 @@ use splitbrain_os::capture::Capture;
 use splitbrain_os::children::{ChildProcesses, ResidentChild, end_in_words};
 use splitbrain_os::diagnostic_log;
 use splitbrain_os::temporary::TemporaryDirectory;
-use splitbrain_process::backup_cutoff;
 
 use crate::case::Case;
 use crate::discovery::ScriptSelection;
@@ -88,7 +87,7 @@ impl RunStarter<'_> {
         let attempt = || format!("create a directory for a run in {}", temporary.display());
         let record = TemporaryDirectory::new_in(temporary).map_err(SystemError::while_trying(attempt))?;
         let parent = std::process::id().cast_signed();
-        RunRequest { parent, backup_cutoff: Some(backup_cutoff()), has_golden_files }.write(record.path())?;
+        RunRequest { parent, has_golden_files }.write(record.path())?;
         let start = now();
         let name = format!("the run of {}", case.shown());
         let arguments = self.arguments(case, seed, record.path());

@@ -34,6 +34,8 @@ pub struct NodeSpec {
     pub environment: Vec<(String, String)>,
     /// The working directory at the start.
     pub folder: WorkingDirectory,
+    /// The paths of the host that its nodes may really change.
+    pub shared: Vec<String>,
     /// The TCP port on which a server listens when it is ready, and at which a gateway reaches it.
     pub port: Option<ServerPort>,
     /// The text that a server prints when it is ready.

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use splitbrain_core::finding::{Code, Finding};
 use splitbrain_image::UnpackedImage;
 use splitbrain_orchestrator::{Interruption, RunLoops, Runtime};
 use splitbrain_os::features::{HostFeature, allows_random_addresses};
+use splitbrain_os::platform::platform;
 
 use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
-use crate::first_starts::FirstStarts;
 use crate::idle::IdleNodes;
 use crate::log_tail::LogTail;
 use crate::resident_nodes::ResidentNodes;
@@ -43,7 +43,6 @@ pub(super) struct LaunchContext {
     pub loops: RunLoops,
     pub shims: Rc<ShimFiles>,
     pub file_times: Rc<FileTimesJournal>,
-    pub first_starts: Rc<FirstStarts>,
     /// The runtime of each program that has started, by its command line in the script.
     pub runtimes: Rc<RefCell<BTreeMap<Vec<String>, Runtime>>>,
     /// The images by their files. A file that is replaced during a search changes none of its runs.
@@ -92,6 +91,15 @@ impl LaunchContext {
              or accept that with `--time {mode}`"
         );
         self.unsupervised.borrow_mut().insert(Finding::new(Code::Unsupervised, message));
+    }
+
+    /// Warns if a node cannot execute the files that it writes in a directory of the run.
+    pub fn warn_if_noexec(&self, directory: &Path) {
+        if platform().is_noexec(directory) {
+            let feature = HostFeature::ExecutableTmp;
+            let cause = "the run directory is mounted with `noexec`";
+            self.fallbacks.borrow_mut().insert(format!("{cause}, so {}; {}", feature.consequence(), feature.remedy()));
+        }
     }
 
     /// Warns if a user's program with this runtime has random addresses.

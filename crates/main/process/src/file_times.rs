@@ -1,11 +1,11 @@
 //! The file through which the supervisors of a run share the times of their nodes' files. It has the host's inode
-//! numbers, so it must not stay in the run directory. The journal of changed files lasts as long.
+//! numbers, so it must not stay in the run directory. The log of file uses lasts as long.
 
 use std::cell::Cell;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain_files::remove_journal;
+use splitbrain_container::FILE_USES;
 use splitbrain_os::fixed_modes;
 
 /// The file, which exists from its first use until it is dropped.
@@ -23,8 +23,8 @@ impl FileTimesJournal {
     /// Creates the file if necessary. If that fails, so does creating the node's log, which is reported.
     pub fn path(&self) -> &Path {
         if !self.exists.get() {
-            // A killed run may have left one, whose changes this run must not undo.
-            self.remove_changes();
+            // A killed run may have left one, which says nothing about this run.
+            self.remove_uses();
             self.exists.set(fixed_modes::append(&self.path).is_ok());
         }
         &self.path
@@ -34,14 +34,13 @@ impl FileTimesJournal {
         if self.exists.take() {
             // The directory may be gone already.
             let _ = fs::remove_file(&self.path);
-            self.remove_changes();
+            self.remove_uses();
         }
     }
 
-    fn remove_changes(&self) {
-        if let Some(nodes) = self.path.parent() {
-            remove_journal(nodes);
-        }
+    fn remove_uses(&self) {
+        // Most runs have none.
+        let _ = fs::remove_file(self.path.with_file_name(FILE_USES));
     }
 }
 

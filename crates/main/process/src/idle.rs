@@ -59,8 +59,11 @@ impl IdleSlot {
         Some(taken.reset_for_next_run())
     }
 
-    /// Puts the process of a node here.
+    /// Puts the process of a node here, unless the next run would find files that it has written.
     pub fn fill(self, pipes: NodePipes) {
+        if pipes.storage.as_ref().is_some_and(|storage| storage.has_written_files()) {
+            return;
+        }
         self.nodes.waiting.borrow_mut().insert(self.key, pipes);
     }
 }

@@ -8,12 +8,12 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::rc::{Rc, Weak};
+use std::rc::Rc;
 
 use nix::unistd::Pid;
 use splitbrain_container::{
-    BackupConfig, DiskConfig, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, RawPath,
-    SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig,
+    DiskConfig, FileProtection, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, OwnFiles,
+    RawPath, SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig,
     WipeMonitorConfig, encode_config, node_command, receive_descriptors, send_configs, send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
@@ -21,8 +21,8 @@ use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_core::wire::program_disk::DiskSetup;
-use splitbrain_files::{NodeDirectories, backup_cutoff};
 use splitbrain_orchestrator::{Beginning, OptionRequirement, OutputPipe, Runtime, ServerProgram};
+use splitbrain_os::features::HostFeature;
 use splitbrain_os::platform::{LOCALE, platform};
 use splitbrain_os::{diagnostic_log, fixed_modes};
 use splitbrain_protocols::node::DATA_FOLDER;
@@ -32,9 +32,11 @@ use crate::context::LaunchContext;
 use crate::hash_seed::hash_seed;
 use crate::idle::IdleSlot;
 use crate::node_process::NodeProcess;
+use crate::own_files::writable_without_mounts;
 use crate::pipes::NodePipes;
 use crate::private_directories::NodeMounts;
 use crate::resident_nodes::{NodeAssignment, ResidentNodes};
+use crate::storage::StorageSlot;
 use crate::watchdog::Watchdog;
 
 /// The longest text in which a guard says why it could not enter its directories.
@@ -50,8 +52,9 @@ pub(super) struct Launcher {
     pub log: PathBuf,
     /// The directory for the files of a server.
     pub data: Option<PathBuf>,
-    /// Saves the user's files in `data`. It must end with the run, so it is not owned here.
-    pub directories: Weak<NodeDirectories>,
+    /// The own files of a user's program without a network, unless it is in a sandbox.
+    pub files: Option<OwnFiles>,
+    pub storage: StorageSlot,
     pub context: LaunchContext,
     pub watchdog: Rc<Watchdog>,
     pub beginning: Beginning,
@@ -108,7 +111,7 @@ impl Launcher {
     }
 
     /// Starts a program with a network of its own under a supervisor, or without `words` a node for commands.
-    /// Returns the node's private directories.
+    /// Returns the mount that its next start needs, unless its mounts are emulated.
     ///
     /// # Errors
     /// See [`Launcher::start`]. The kernel may also refuse the directories.
@@ -118,7 +121,7 @@ impl Launcher {
         variables: &[(String, String)],
         words: &[String],
         private: &NodeMounts<'_>,
-    ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
+    ) -> Result<(NodePipes, Option<OwnedFd>), SystemError> {
         log::info!(target: PROCESSES, "{} t={} starts with a network: {words:?}", self.name, self.beginning.now);
         self.context.warn_of_random_addresses(Runtime::SupervisedSockets);
         let mut command = self.guard_command()?;
@@ -129,9 +132,6 @@ impl Launcher {
         diagnostic_log::pass_to(&mut command);
         if let Some(name) = &private.mounts.user {
             command.envs(NodeUser { name }.variables());
-            for variable in PER_USER_VARIABLES {
-                command.env_remove(variable);
-            }
         }
         command
             .args(self.confining_command(Runtime::SupervisedSockets)?.into_iter().map(|word| private.for_helper(word)));
@@ -139,31 +139,35 @@ impl Launcher {
         command.envs(variables.iter().map(|(name, value)| (name, private.renamed(value))));
         let config = self.supervisor_config(Some(network), &mut command)?;
         let config = encode_config(&private.applied_to(config));
-        let Some(emulated) = &private.emulated else { return self.spawn_with_mounts(command, private, &config) };
-        let open = |index: usize| File::open(&emulated.private[index]).map(OwnedFd::from).map_err(self.start_error());
-        let directories = [open(0)?, open(1)?, open(2)?];
+        let Some(emulated) = &private.emulated else {
+            let guard = guard_config(&private.mounts, None);
+            let (pipes, mount) = self.spawn_with_mounts(command, &guard, private.kept, &config)?;
+            return Ok((pipes, Some(mount)));
+        };
         let guard = GuardConfig { ipc_keys: Some(emulated.ipc_keys.clone()), ..GuardConfig::new(Guarded::Helper) };
         let configs = encode_config(&guard) + &config;
         let pipes = self.spawn(command, NodeProcess::Guard, &configs)?;
-        Ok((pipes, directories))
+        Ok((pipes, None))
     }
 
-    /// Starts a guard that mounts private directories, and returns it with them.
+    /// Starts a guard that mounts private directories, and returns it with the mount that its next start needs.
+    /// `config` is for the process below the guard.
     fn spawn_with_mounts(
         &self,
         command: Command,
-        private: &NodeMounts<'_>,
+        guard: &str,
+        kept: Option<&OwnedFd>,
         config: &str,
-    ) -> Result<(NodePipes, [OwnedFd; 3]), SystemError> {
+    ) -> Result<(NodePipes, OwnedFd), SystemError> {
         let log_length = self.log_length();
-        let (mut child, socket) = spawn_with_socket(command, private).map_err(self.start_error())?;
+        let (mut child, socket) = spawn_with_socket(command, guard, kept).map_err(self.start_error())?;
         send_configs(&mut child, config);
         // This comes before the wait, so that an interruption or an early return ends the guard.
         let pipes = self.take_over(child, NodeProcess::Guard, log_length)?;
         let mut reason = [0; MAX_REASON_BYTES];
-        let (length, files) = receive_descriptors(&socket, &mut reason).map_err(self.start_error())?;
-        if let Ok(directories) = files.try_into() {
-            return Ok((pipes, directories));
+        let (length, mut files) = receive_descriptors(&socket, &mut reason).map_err(self.start_error())?;
+        if let Some(mount) = files.pop() {
+            return Ok((pipes, mount));
         }
         let reason = if length == 0 { "it has exited".into() } else { String::from_utf8_lossy(&reason[..length]) };
         Err(self.start_error()(io::Error::other(reason)))
@@ -249,7 +253,7 @@ impl Launcher {
             may_patch: std::env::var_os(NO_PATCHING).is_none_or(|value| value.is_empty() || value == "0"),
             stress_interval_us: std::env::var(STRESS_INTERVAL).ok().and_then(|value| value.parse().ok()),
             file_times: RawPath::from(self.context.file_times.path()),
-            backups: network.is_some().then(backup_config),
+            own_files: None,
             stacks: if self.context.stacks.is_some() { self.stack_files() } else { None },
             options: spec.options_of(self.name),
             syscall_log: self.syscall_log(),
@@ -319,6 +323,8 @@ impl Launcher {
                 config.emulated_mounts = Some(mounts);
                 config.user_ids = Some(user_ids);
             }
+            let files = self.files.as_ref().map(|files| self.storage.get().holding(files));
+            config.own_files = files.transpose().map_err(self.start_error())?;
             let supervisor = encode_config(&config);
             let pipes = self.spawn(command, NodeProcess::Guard, &(guard + &supervisor))?;
             self.collect_stacks_of(&pipes);
@@ -329,15 +335,48 @@ impl Launcher {
             let _ = fs::remove_file(&log.file);
         }
         command.args(words);
-        let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };
         // Without a supervisor, only a pipe keeps the program from truncating its log.
         let (log_pipe, stderr) = output_pipe(open_log(&self.log)?).map_err(self.start_error())?;
         command.stderr(stderr);
-        self.context.first_starts.note(self.name, self.beginning.may_be_wiped);
-        let guard = GuardConfig { wipe: self.wipe.clone(), ..GuardConfig::new(guarded) };
-        let mut pipes = self.spawn(command, NodeProcess::Guard, &encode_config(&guard))?;
+        let mut pipes = self.spawn_unsupervised(command)?;
         pipes.log.pipe = Some(log_pipe);
         Ok(pipes)
+    }
+
+    /// Starts the guard of a program without a supervisor, with its own files as far as the host allows.
+    fn spawn_unsupervised(&self, mut command: Command) -> Result<NodePipes, SystemError> {
+        let storage = self.storage.get();
+        let guarded = if self.confinement.is_some() { Guarded::Helper } else { Guarded::Program };
+        let protection = self.protect_files(&mut command).map_err(self.start_error())?;
+        let has_mounts = matches!(protection, Some(FileProtection::Mounts(_)));
+        let guard = encode_config(&GuardConfig { wipe: self.wipe.clone(), protection, ..GuardConfig::new(guarded) });
+        storage.note_unsupervised_start(self.beginning.may_be_wiped);
+        let mut pipes = if has_mounts {
+            let (pipes, mount) = self.spawn_with_mounts(command, &guard, storage.mount().as_ref(), "")?;
+            storage.keep_mount(mount);
+            pipes
+        } else {
+            self.spawn(command, NodeProcess::Guard, &guard)?
+        };
+        pipes.storage = Some(storage);
+        Ok(pipes)
+    }
+
+    /// Chooses how a guard protects the host's files. Without mounts, the program starts in a mirror of the project.
+    fn protect_files(&self, command: &mut Command) -> io::Result<Option<FileProtection>> {
+        // A confined program has its own copy of the submission.
+        let Some(files) = self.files.as_ref().filter(|_| self.confinement.is_none()) else { return Ok(None) };
+        let storage = self.storage.get();
+        if !self.context.lacks(HostFeature::Mounts) {
+            return Ok(Some(FileProtection::Mounts(storage.holding(files)?)));
+        }
+        if files.trees.iter().any(|tree| tree.path == files.project) {
+            command.current_dir(storage.mirror_project(files)?);
+        }
+        let tmp = storage.directory()?.join(OwnFiles::TMP);
+        fixed_modes::create_dir_all(&tmp)?;
+        command.env("TMPDIR", tmp);
+        Ok(Some(FileProtection::WritesOnlyBelow(writable_without_mounts(files))))
     }
 
     fn start_built_in(&self) -> Result<NodePipes, SystemError> {
@@ -391,9 +430,7 @@ impl Launcher {
     /// The directory cannot be emptied.
     pub fn forget_files(&self) -> Result<(), SystemError> {
         let Some(data) = &self.data else { return Ok(()) };
-        if let Some(directories) = self.directories.upgrade() {
-            directories.save_data();
-        }
+        self.storage.clear();
         let emptied = remove_tree(data).and_then(|()| fixed_modes::create_dir_all(data));
         emptied.map_err(SystemError::while_trying(|| format!("empty the directory {}", data.display())))
     }
@@ -413,27 +450,18 @@ impl Launcher {
     }
 }
 
-fn backup_config() -> BackupConfig {
-    // A run with `--out` also works if `$TMPDIR` does not exist.
-    let temporary = std::env::temp_dir().canonicalize().unwrap_or_else(|_| "/tmp".into());
-    BackupConfig { cutoff: backup_cutoff(), temporary: temporary.into() }
-}
-
 /// Returns the encoded configuration of a guard that creates namespaces.
 pub(super) fn guard_config(namespaces: &NodeNamespaces, wipe: Option<WipeMonitorConfig>) -> String {
     encode_config(&GuardConfig { namespaces: Some(namespaces.clone()), wipe, ..GuardConfig::new(Guarded::Helper) })
 }
 
-/// Starts a guard with a socket as its standard input, over which it gets its configuration, the kept `/tmp`, and the
+/// Starts a guard with a socket as its standard input, over which it gets its configuration, the `kept` mount, and the
 /// pipe that replaces the socket. The command is dropped here, so that the socket ends with the guard.
-fn spawn_with_socket(mut command: Command, private: &NodeMounts<'_>) -> io::Result<(Child, UnixStream)> {
+fn spawn_with_socket(mut command: Command, guard: &str, kept: Option<&OwnedFd>) -> io::Result<(Child, UnixStream)> {
     let (socket, guard_socket) = UnixStream::pair()?;
     let (guard_input, input) = io::pipe()?;
-    (&socket).write_all(guard_config(&private.mounts, None).as_bytes())?;
-    let mut files = Vec::new();
-    if let Some(tmp) = private.kept {
-        files.push(tmp.as_fd());
-    }
+    (&socket).write_all(guard.as_bytes())?;
+    let mut files = Vec::from_iter(kept.map(|mount| mount.as_fd()));
     files.push(guard_input.as_fd());
     // Descriptors travel only with at least one byte.
     send_descriptors(&socket, &files, b"-")?;
@@ -461,13 +489,9 @@ pub(super) fn unusable_option(option: &str, reason: &str) -> SystemError {
 /// The user's environment variables that nodes keep. They hold the paths of programs, toolchains, libraries and
 /// caches: without them `go run` has no cache, and `cargo` or `java` may not be found. They do not change what a
 /// program does.
-const INHERITED_VARIABLES: [&str; 25] = [
+const INHERITED_VARIABLES: [&str; 21] = [
     "PATH",
     "HOME",
-    "TMPDIR",
-    "XDG_CACHE_HOME",
-    "XDG_CONFIG_HOME",
-    "XDG_DATA_HOME",
     "LD_LIBRARY_PATH",
     "DYLD_LIBRARY_PATH",
     "DEVELOPER_DIR",
@@ -488,9 +512,6 @@ const INHERITED_VARIABLES: [&str; 25] = [
     "RUSTUP_HOME",
     "RUSTUP_TOOLCHAIN",
 ];
-
-/// The `INHERITED_VARIABLES` that a [`NodeUser`] does not inherit. Their defaults are its own `/tmp` and home.
-const PER_USER_VARIABLES: [&str; 4] = ["TMPDIR", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"];
 
 /// Gives a command an environment that is equal on every machine, apart from `INHERITED_VARIABLES`.
 pub fn fix_environment(command: &mut Command) {

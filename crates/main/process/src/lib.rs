@@ -22,10 +22,10 @@
 //! - `watchdog.rs` stops a step that takes too long, `wall_limit.rs` a run that does, and `signals.rs` a run that gets
 //!   a signal. To explain a silent program, `activity.rs` detects whether it uses the CPU, `listener.rs` whether it
 //!   listens on a socket, and `stalled.rs` whether it can continue without input.
-//! - `reruns.rs` resets the files of a run that starts again. `first_starts.rs` dates the files that survive a wipe.
+//! - `own_files.rs` decides which of the host's files a node has for itself, and `storage.rs` keeps its changes.
+//! - `reruns.rs` resets the files of a run that starts again. `file_clock.rs` dates the files that survive a wipe.
 //! - `stacks/` saves the stacks of supervised programs when a run fails.
-//! - `removal.rs` removes the temporary directory even if the master is killed. `project_copy.rs` gives a node
-//!   its own copy of the working directory. splitbrain-files looks after the user's own files.
+//! - `removal.rs` removes the temporary directory even if the master is killed.
 
 mod activity;
 mod batch;
@@ -33,8 +33,8 @@ mod confinement;
 mod context;
 mod cpus;
 mod debugging;
+mod file_clock;
 mod file_times;
-mod first_starts;
 mod hash_seed;
 mod hosts_file;
 mod idle;
@@ -43,12 +43,12 @@ mod listener;
 mod log_tail;
 mod node_line;
 mod node_process;
+mod own_files;
 mod pipes;
 mod private_directories;
 mod process;
 mod process_host;
 mod process_log;
-mod project_copy;
 mod real_time_hosts;
 mod removal;
 mod reruns;
@@ -59,6 +59,7 @@ mod signals;
 mod stacks;
 mod stalled;
 mod starting;
+mod storage;
 mod syscall_logs;
 mod timer_thread;
 mod wall_limit;
@@ -75,7 +76,6 @@ pub use removal::Removal;
 pub use reruns::{LOOPS_FILE, read_loops};
 pub use resident_nodes::{ResidentNodes, accept_assignment};
 pub use signals::{die_of_signals_while, listen_for_signals};
-pub use splitbrain_files::{SAVED_FILES, backup_cutoff, inherit_backup_cutoff};
 pub use stacks::STACKS_FILE;
 pub use syscall_logs::SyscallLogs;
 pub use wall_limit::WallLimit;

@@ -27,6 +27,7 @@ use crate::cpus::THIS_THREAD;
 use crate::listener::ListenerMonitor;
 use crate::node_process::NodeProcess;
 use crate::process_log::ProcessLog;
+use crate::storage::NodeStorage;
 use crate::watchdog::Watchdog;
 
 /// A node's process and its pipes.
@@ -41,6 +42,8 @@ pub struct NodePipes {
     /// The line that was read last, or the part of it that has arrived.
     line: Vec<u8>,
     pub log: ProcessLog,
+    /// The files of a program without a supervisor, which last as long as its process.
+    pub storage: Option<Rc<NodeStorage>>,
     /// The beginning of the last line that the node was given, which errors quote. Empty before the first line.
     last_input: Vec<u8>,
     /// The length of that whole line.
@@ -81,6 +84,7 @@ impl NodePipes {
         let made_nonblocking = fcntl(&input, FcntlArg::F_SETFL(OFlag::O_NONBLOCK));
         let pipes = Self {
             name,
+            storage: None,
             child,
             process,
             input: Some(input),

@@ -1,16 +1,13 @@
 //! The private directories of a supervised node with a network, and the paths that follow from them.
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use splitbrain_container::{
     DiskConfig, EmulatedMounts, FOLDER_OF_NODES, ImageMounts, ImageVolumes, NetworkConfig, NodeNamespaces,
     SupervisorConfig,
 };
-use splitbrain_core::base::NodeName;
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::node_options::UserIds;
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -18,7 +15,7 @@ use splitbrain_os::temporary::TemporaryDirectory;
 /// What a node finds in its private directories.
 pub(super) struct NodeMounts<'a> {
     pub mounts: NodeNamespaces,
-    /// The `/tmp` of the node's last start, or its root if it runs in an image.
+    /// The storage of the node's last start, or its root if it runs in an image.
     pub kept: Option<&'a OwnedFd>,
     /// `None` if the kernel mounts the directories.
     pub emulated: Option<EmulatedMounts>,
@@ -89,30 +86,14 @@ impl NodeMounts<'_> {
             let new = image.volumes.iter().filter(|volume| !image.storage_of(volume).exists());
             ImageVolumes { all: image.volumes.clone(), new: new.cloned().collect() }
         });
-        SupervisorConfig { emulated_mounts: self.emulated.clone(), user_ids: self.user_ids.clone(), image, ..config }
-    }
-}
-
-/// The directories behind the emulated mounts of a run. They exist until this is dropped.
-#[derive(Default)]
-pub(super) struct EmulatedDirectories(BTreeMap<NodeName, BackingDirectories>);
-
-struct BackingDirectories {
-    persistent: TemporaryDirectory,
-    /// Those of the node's last two starts, latest first. The user's files are saved from one after the next start.
-    volatile: Vec<TemporaryDirectory>,
-}
-
-impl EmulatedDirectories {
-    /// Creates the directories for a start of a node, within its own `directory`.
-    pub fn create(&mut self, name: NodeName, directory: &Path, node: &NodeNamespaces) -> io::Result<EmulatedMounts> {
-        let persistent = || TemporaryDirectory::adopt(directory.join(EmulatedMounts::DIRECTORY));
-        let BackingDirectories { persistent, volatile } =
-            self.0.entry(name).or_insert_with(|| BackingDirectories { persistent: persistent(), volatile: Vec::new() });
-        fs::create_dir_all(persistent.path())?;
-        volatile.truncate(1);
-        volatile.insert(0, TemporaryDirectory::new_in(persistent.path())?);
-        EmulatedMounts::create(node, persistent.path(), volatile[0].path())
+        let own_files = self.mounts.files.clone();
+        SupervisorConfig {
+            own_files,
+            emulated_mounts: self.emulated.clone(),
+            user_ids: self.user_ids.clone(),
+            image,
+            ..config
+        }
     }
 }
 

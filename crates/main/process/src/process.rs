@@ -4,9 +4,10 @@
 //! read and write lines with `launching.rs`. For TCP and UDP programs, `sockets.rs` chooses between virtual time
 //! (`supervised.rs`) and real time (`with_device.rs`). `directories.rs` has the paths of a node, and `next_run.rs`
 //! cleans up between runs. `images.rs` prepares the servers that run in container images. `wipes.rs` finds the files
-//! that a wipe misses.
+//! that a wipe misses, and `file_hints.rs` those that explain a failure.
 
 mod directories;
+mod file_hints;
 mod images;
 mod launching;
 mod next_run;
@@ -16,7 +17,6 @@ mod supervised;
 mod wipes;
 mod with_device;
 
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -24,7 +24,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_files::{NodeDirectories, UserFiles};
 use splitbrain_orchestrator::{Interruption, RunLoops, Runtime};
 use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -37,12 +36,13 @@ use crate::file_times::FileTimesJournal;
 use crate::hosts_file::HostsFile;
 use crate::log_tail::LogTail;
 use crate::pipes::NodePipes;
-use crate::private_directories::{EmulatedDirectories, ImageRoots};
+use crate::private_directories::ImageRoots;
 use crate::process::wipes::LastWipe;
 use crate::real_time_hosts::StartedNode;
 use crate::resident_nodes::ResidentNodes;
 use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
+use crate::storage::StorageSlot;
 use crate::syscall_logs::SyscallLogs;
 use crate::watchdog::Watchdog;
 
@@ -66,15 +66,10 @@ pub struct Processes {
     /// The nodes with a network of their own that `Spawner::prepare` has started, until they are spawned.
     prepared_with_device: BTreeMap<NodeName, StartedNode>,
     wipes: BTreeMap<NodeName, LastWipe>,
-    /// The directories of each node with a network.
-    directories: BTreeMap<NodeName, NodeDirectories>,
-    /// The data directory of each server that runs a user's program without a network.
-    plain_directories: BTreeMap<NodeName, Rc<NodeDirectories>>,
-    user_files: Rc<RefCell<UserFiles>>,
+    /// The changes of each node that runs a user's program or commands.
+    storages: BTreeMap<NodeName, StorageSlot>,
     /// Whether nodes find the directory of all nodes as [`splitbrain_container::FOLDER_OF_NODES`].
     renames_nodes: bool,
-    /// This follows `directories`, which save files from it when they are dropped.
-    emulated_directories: EmulatedDirectories,
     image_roots: BTreeMap<NodeName, ImageRoots>,
     hosts: HostsFile,
     confinement: Option<Rc<dyn Confinement>>,

@@ -4,9 +4,9 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use splitbrain_container::{EmulatedMounts, FileUse, UseKind};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::run_directory::remove_tree;
-use splitbrain_files::{NODE_ENTRIES, OutsideChanges};
 use splitbrain_orchestrator::{RunLoops, Runtime};
 use splitbrain_os::fixed_modes;
 
@@ -15,6 +15,8 @@ use crate::stacks::STACKS_FILE;
 
 /// The file in the directory of all nodes that lists the spin loops of a run, if it has any.
 pub const LOOPS_FILE: &str = "spin-loops.json";
+/// The entries in the directory of a node that each attempt at a run creates again.
+const NODE_ENTRIES: [&str; 6] = ["data", "files", "commands", "log", EmulatedMounts::DIRECTORY, STACKS_FILE];
 
 /// Returns the loops of an earlier run, from its directory of all nodes.
 ///
@@ -30,35 +32,29 @@ pub fn read_loops(nodes: &Path) -> Result<RunLoops, SystemError> {
     Ok(loops)
 }
 
-/// Returns why a run cannot start again. `is_shared` says whether others may be using the files outside of it.
-pub(super) fn obstacle(context: &LaunchContext, nodes: &Path, is_shared: bool) -> Option<String> {
+/// Returns why a run cannot start again.
+pub(super) fn obstacle(context: &LaunchContext, nodes: &Path) -> Option<String> {
     if context.debugger.as_ref().is_some_and(|hook| hook.node.is_some()) {
         return Some("a debugger is attached (choose a later `--at`)".to_owned());
     }
     if context.runtimes.borrow().values().any(|runtime| *runtime != Runtime::Supervised) {
-        return Some("a program without the supervisor may have changed your files".to_owned());
+        return Some("a program without the supervisor may have changed shared files".to_owned());
     }
-    match outside_changes(nodes) {
-        Ok(changes) => Some(format!(
-            "{} (keep files in $SPLITBRAIN_DATA, or give a TCP program `folder={{copy}}`)",
-            changes.obstacle(is_shared)?
-        )),
-        Err(error) => Some(format!("the list of changed files cannot be read ({error})")),
-    }
-}
-
-pub(super) fn outside_changes(nodes: &Path) -> io::Result<OutsideChanges> {
-    OutsideChanges::read(nodes, std::env::current_dir()?)
+    let changed = FileUse::read_all(nodes).into_iter().find(|entry| entry.kind == UseKind::ChangedShared)?.path;
+    let project = std::env::current_dir().unwrap_or_default();
+    Some(format!(
+        "a program has changed the shared file `{}`",
+        changed.strip_prefix(project).unwrap_or(&changed).display()
+    ))
 }
 
 /// Removes what an attempt has written. Its nodes must have ended. The user may keep other files in `nodes`.
 pub(super) fn reset_files(context: &LaunchContext, nodes: &Path) -> io::Result<()> {
-    outside_changes(nodes)?.undo()?;
     context.file_times.remove();
     for entry in fs::read_dir(nodes)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() && entry.file_name().to_string_lossy().parse::<NodeName>().is_ok() {
-            for name in NODE_ENTRIES.into_iter().chain([STACKS_FILE]) {
+            for name in NODE_ENTRIES {
                 remove_tree(&entry.path().join(name))?;
             }
         }

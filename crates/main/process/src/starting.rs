@@ -20,6 +20,7 @@
 //! `init`.
 
 use std::collections::VecDeque;
+use std::rc::Rc;
 
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeKind, SystemError};
@@ -93,6 +94,10 @@ pub(super) fn spawn(
         Some(pipes) => pipes,
         None => launcher.start(start)?,
     };
+    if let Some(storage) = &pipes.storage {
+        // A process from an earlier run brings its own.
+        launcher.storage.set(Rc::clone(storage));
+    }
     let host = ProcessHost::new(&launcher, pipes, start, lines);
     let residents = launcher.context.residents;
     if residents.is_some() && host.pipes.process.is_built_in() {

@@ -13,7 +13,7 @@ use splitbrain_core::base::{NodeName, SystemError, ToolError, shell_word};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_orchestrator::RunLoops;
 use splitbrain_os::temporary::TemporaryDirectory;
-use splitbrain_process::{LOOPS_FILE, SAVED_FILES, STACKS_FILE, read_loops};
+use splitbrain_process::{LOOPS_FILE, STACKS_FILE, read_loops};
 
 /// The name of the script, as it was read or typed.
 pub const SCRIPT: &str = "script.txt";
@@ -185,7 +185,6 @@ fn remove_earlier_record(path: &Path) -> Result<(), SystemError> {
     remove_file(&path.join(STATES))?;
     let nodes = path.join(NODES);
     if is_directory(&nodes) {
-        remove_file(&nodes.join(SAVED_FILES))?;
         remove_file(&nodes.join(LOOPS_FILE))?;
         remove_member_links(&nodes)?;
     }
@@ -313,13 +312,6 @@ pub fn command_outputs(record: &Path) -> Vec<(u64, NodeName, PathBuf)> {
     }
     outputs.sort();
     outputs
-}
-
-/// Returns the messages in a record about the user's files that nodes have moved or removed, one per line.
-#[must_use]
-pub fn saved_files(record: &Path) -> String {
-    // Most runs move no files, and then the list does not exist.
-    fs::read_to_string(record.join(NODES).join(SAVED_FILES)).unwrap_or_default()
 }
 
 fn is_file(path: &Path) -> bool {

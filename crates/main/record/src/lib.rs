@@ -29,7 +29,7 @@ use std::path::{Path, PathBuf};
 use directory::{FILES, STDOUT, TRANSCRIPT};
 pub use directory::{
     HISTORY, RecordDestination, SCRIPT, TRACE, command_outputs, name_in_record, node_log, node_logs, recorded_loops,
-    saved_files, stack_files, stacks_command,
+    stack_files, stacks_command,
 };
 use file::RecordFile;
 pub use kept::KeptRecords;

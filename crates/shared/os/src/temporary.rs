@@ -78,7 +78,7 @@ pub fn full_file_system(directory: &Path) -> Option<io::Error> {
     }
 }
 
-/// Returns the directory for what outlives a run: the records of failures, and saved files of the user.
+/// Returns the directory for what outlives a run: the records of failures.
 #[must_use]
 pub fn keep_directory() -> PathBuf {
     let chosen = std::env::var_os("SPLITBRAIN_KEEP_DIR").filter(|value| !value.is_empty());

@@ -9,13 +9,12 @@ use std::sync::mpsc::channel;
 use std::sync::{Arc, OnceLock};
 
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, StopPlan};
-use splitbrain_container::leads_to_machine;
+use splitbrain_container::{OwnFiles, original_of_link};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::run_directory::OwnerAccess;
 use splitbrain_os::tree_copy::{EntryChoice, copy_tree, unchanged};
 
 use crate::debuggee::{divergence_warning, not_repeated};
-use crate::mapped_files::is_same_file;
 use crate::run::{BackgroundRun, DebugSetup, RunNews};
 use crate::timeline::Comparer;
 
@@ -28,7 +27,7 @@ pub fn copy_node_files(
     copy: &Path,
     wants_hash: bool,
 ) -> io::Result<Option<String>> {
-    // An open `/tmp` stays readable after its node has died.
+    // An open directory stays readable after its node has died.
     let tmp = Arc::new(OnceLock::new());
     let divergence = Arc::new(OnceLock::new());
     let (sender, copied) = channel();
@@ -51,8 +50,7 @@ pub fn copy_node_files(
         result = result.or_else(|| copied.try_recv().ok());
         match news {
             RunNews::Report(link, DebugReport::Hello(path)) => {
-                // A run in `/tmp` itself shares that with the host.
-                if let Some(path) = path.filter(|path| !is_same_file(path, "/tmp".as_ref())) {
+                if let Some(path) = path {
                     let directory = File::open(path)?;
                     tmp.get_or_init(|| directory);
                 }
@@ -69,33 +67,21 @@ pub fn copy_node_files(
     Ok(wants_hash.then(|| run.join().1))
 }
 
-fn copy_directories(node: &Path, tmp: Option<&File>, copy: &Path) -> io::Result<()> {
+fn copy_directories(node: &Path, above_tmp: Option<&File>, copy: &Path) -> io::Result<()> {
     fs::create_dir(copy)?;
     copy_for_user(&node.join("log"), &copy.join("log"))?;
     // Programs with a network have the first as `{data}`.
     if let Some(data) = ["files", "data"].into_iter().map(|name| node.join(name)).find(|data| data.exists()) {
         copy_for_user(&data, &copy.join("data"))?;
     }
-    let Some(tmp) = tmp else { return Ok(()) };
-    fs::create_dir(copy.join("tmp"))?;
-    for entry in fs::read_dir(PathBuf::from(format!("/proc/self/fd/{}", tmp.as_raw_fd())))? {
-        let entry = entry?;
-        let on_host = Path::new("/tmp").join(entry.file_name());
-        // An entry that cannot be examined counts as the node's own.
-        let is_mount_point = on_host.is_dir() && fs::read_dir(entry.path()).is_ok_and(|mut it| it.next().is_none());
-        let is_link_to_host = fs::read_link(entry.path()).is_ok_and(|target| target == on_host);
-        let is_mounted = entry.metadata()?.dev() != tmp.metadata()?.dev() && entry.file_type()?.is_dir();
-        let is_special = entry.file_type().is_ok_and(|kind| !(kind.is_file() || kind.is_dir() || kind.is_symlink()));
-        if !(is_special || is_mount_point || is_link_to_host || is_mounted || leads_to_machine("/tmp".as_ref(), &entry))
-        {
-            copy_for_user(&entry.path(), &copy.join("tmp").join(entry.file_name()))?;
-        }
-    }
-    Ok(())
+    let Some(above_tmp) = above_tmp else { return Ok(()) };
+    let tmp = PathBuf::from(format!("/proc/self/fd/{}", above_tmp.as_raw_fd())).join(OwnFiles::TMP);
+    // It is missing if the node has not used it.
+    if tmp.exists() { copy_for_user(&tmp, &copy.join("tmp")) } else { fs::create_dir(copy.join("tmp")) }
 }
 
 /// Makes a copy that the user can read and remove, whatever modes the node has set. Leaves out sockets and FIFOs, which
-/// have no content.
+/// have no content, and the files of the host that the node has not changed.
 fn copy_for_user(from: &Path, to: &Path) -> io::Result<()> {
     let mut accesses = Vec::new();
     copy_tree(from, to, |path, file| {
@@ -104,6 +90,8 @@ fn copy_for_user(from: &Path, to: &Path) -> io::Result<()> {
             Ok(EntryChoice::Copy(file.mode() | 0o400))
         } else if file.is_dir() {
             Ok(EntryChoice::Copy(file.mode() | 0o700))
+        } else if original_of_link(path).is_some() {
+            Ok(EntryChoice::Skip)
         } else {
             unchanged(path, file)
         }

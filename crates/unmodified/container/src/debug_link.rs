@@ -162,7 +162,8 @@ pub enum DebugRequest {
 /// What a supervisor tells `master debug`.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum DebugReport {
-    /// The supervisor has started. A node with a network has its own `/tmp`, which others reach by this path.
+    /// The supervisor has started. A node with a network has its own `tmp`, in the directory that others reach by this
+    /// path.
     Hello(Option<RawPath>),
     /// A process could be stopped at this moment. This is sent at its start, at the end of each step, and before it ends.
     Seen(ProcessImage, NodeMoment, Option<ProcessFault>),

@@ -28,6 +28,7 @@ use splitbrain_os::platform::{ProcessMark, platform};
 use crate::command::program_command;
 use crate::config::RawPath;
 use crate::node_namespaces::NodeNamespaces;
+use crate::own_files::OwnFiles;
 use crate::process_tree::{exit_status, follow, has_ended};
 use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
@@ -57,6 +58,8 @@ pub struct GuardConfig {
     pub guarded: Guarded,
     /// The namespaces that it creates for that.
     pub namespaces: Option<NodeNamespaces>,
+    /// How it protects the host's files from a program that has neither a supervisor nor a network.
+    pub protection: Option<FileProtection>,
     /// The list of the IPC objects that it removes at the end, if the supervisor emulates the namespaces.
     pub ipc_keys: Option<RawPath>,
     /// Set if the node was wiped, and has no supervisor.
@@ -72,10 +75,20 @@ impl GuardConfig {
             mark: ProcessMark::unique(),
             guarded,
             namespaces: None,
+            protection: None,
             ipc_keys: None,
             wipe: None,
         }
     }
+}
+
+/// How a guard keeps a program from changing the host's files.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum FileProtection {
+    /// It mounts the program's own files in a new namespace.
+    Mounts(OwnFiles),
+    /// It allows changes only below these paths, if the host can do that.
+    WritesOnlyBelow(Vec<RawPath>),
 }
 
 /// What a guard starts.

@@ -8,8 +8,9 @@
 //!   `stack_files.rs` carries stacks back to the master.
 //! - `program_variables.rs` keeps the variables of `env=` from acting on helper processes.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
-//! - `missing_protection.rs` tells the master when a node in real time could have harmed the user's files.
-//!   `wipe_findings.rs` tells it when a node without a supervisor could have kept its data through a wipe.
+//! - `own_files.rs` says which files a node has for itself. `marked_links.rs` and `mirror.rs` stand in for the host's
+//!   files there, and `file_uses.rs` tells the master what a node has done with them.
+//! - `wipe_findings.rs` tells the master when a node without a supervisor could have kept its data through a wipe.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
 //! - `name_server.rs` answers DNS queries for the addresses of nodes.
@@ -21,13 +22,16 @@ mod config;
 pub mod debug_link;
 mod descriptors;
 mod emulated_mounts;
+mod file_uses;
 mod guard;
 #[cfg(target_os = "linux")]
 mod linux;
-mod missing_protection;
+mod marked_links;
+mod mirror;
 mod name_server;
 mod node_namespaces;
 mod node_user;
+mod own_files;
 mod private_folders;
 mod process_tree;
 mod program_variables;
@@ -43,24 +47,25 @@ pub use command::{
 pub use config::{RawPath, encode_config, receive_config, send_configs};
 pub use descriptors::{receive_descriptors, send_descriptors};
 pub use emulated_mounts::EmulatedMounts;
-pub use guard::{END, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, SAVE_STACKS, die_of, guard, not_started};
+pub use file_uses::{FILE_USES, FileUse, FileUseWriter, UseKind};
+pub use guard::{
+    END, FileProtection, GuardConfig, Guarded, JOIN_PROCESSOR, PAUSE, SAVE_STACKS, die_of, guard, not_started,
+};
 #[cfg(target_os = "linux")]
 pub use linux::*;
-pub use missing_protection::MissingProtection;
+pub use marked_links::{link_entries, link_entries_of_copy, original_of_link, original_of_target};
+pub use mirror::Mirror;
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use node_namespaces::{DeviceConfig, ImageMounts, NodeNamespaces, REFUSED, RelayRoute};
-pub use node_user::NodeUser;
-pub use private_folders::{
-    FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, host_directory_of, host_link_target, leads_to_machine,
-    marked_target, path_outside_node,
-};
+pub use node_user::{HOME_FOLDER, NodeUser};
+pub use own_files::{OwnFiles, OwnTree, TreeKind};
+pub use private_folders::{FOLDER_OF_NODES, PRIVATE_DIRECTORIES, PROJECT_FOLDER, STORAGE_FOLDER};
 pub use process_tree::{Orphans, follow_parent};
 pub use program_variables::{escape_variable, program_variable, unescape_variables};
 pub use removal::remove_after_master;
 pub use stack_files::{NamedFrame, StackFiles, Suspicion, ThreadStack};
 pub use supervisor_config::{
-    AdapterCommands, BackupConfig, DiskConfig, ImageVolumes, NO_PATCHING, NetworkConfig, STRESS_INTERVAL,
-    SupervisorConfig,
+    AdapterCommands, DiskConfig, ImageVolumes, NO_PATCHING, NetworkConfig, STRESS_INTERVAL, SupervisorConfig,
 };
 pub use syscall_log::{MAX_SYSCALL_LOG_BYTES, SyscallLogConfig, SyscallLogOptions, SyscallRecord, SyscallRecordKind};
 pub use wipe_findings::{WipeFinding, WipeMonitorConfig};

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::config::RawPath;
+use crate::own_files::OwnFiles;
 
 /// The first byte of a guard's error if more privileges would fix it. No text begins with this byte.
 pub const REFUSED: u8 = 0;
@@ -15,16 +16,23 @@ pub const REFUSED: u8 = 0;
 pub struct NodeNamespaces {
     /// The host name, which is the name of the node.
     pub name: String,
-    /// The directories that stay shared with the user and with other nodes, even below a private directory.
-    pub shared: Vec<RawPath>,
+    /// Its own files, unless it runs in an image or a sandbox.
+    pub files: Option<OwnFiles>,
     /// In virtual time, the directory that becomes [`FOLDER_OF_NODES`](crate::FOLDER_OF_NODES).
     pub nodes: Option<RawPath>,
     /// In virtual time, the user that the script has named.
     pub user: Option<String>,
-    /// In virtual time, the image that takes the place of the host's files, and of `shared` and `user`.
+    /// In virtual time, the image that takes the place of the host's files, and of `user`.
     pub image: Option<ImageMounts>,
     /// In real time, the network device. With it the node also has network and PID namespaces.
     pub device: Option<DeviceConfig>,
+}
+
+impl NodeNamespaces {
+    /// Returns the own and shared directories that a private directory at `point` would hide.
+    pub(super) fn roots_below<'a>(&'a self, point: &'a Path) -> impl Iterator<Item = &'a RawPath> {
+        self.files.iter().flat_map(OwnFiles::roots).filter(move |root| root.starts_with(point) && root.is_dir())
+    }
 }
 
 /// The files of a node that runs in an image.

@@ -6,7 +6,7 @@
 //! it.
 
 /// The home of a [`NodeUser`].
-pub(super) const HOME_FOLDER: &str = "/run/splitbrain/home";
+pub const HOME_FOLDER: &str = "/run/splitbrain/home";
 const ROOT: &str = "root";
 /// The uid and gid of every user but root.
 const ORDINARY_ID: u32 = 1_000;

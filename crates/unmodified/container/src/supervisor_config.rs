@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::os::fd::RawFd;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use splitbrain_core::addresses::SHARED_ADDRESS;
@@ -15,6 +14,7 @@ use splitbrain_core::wire::program_disk::DiskSetup;
 
 use crate::config::RawPath;
 use crate::emulated_mounts::EmulatedMounts;
+use crate::own_files::OwnFiles;
 use crate::stack_files::StackFiles;
 use crate::syscall_log::SyscallLogConfig;
 
@@ -49,8 +49,8 @@ pub struct SupervisorConfig {
     pub stress_interval_us: Option<u64>,
     /// The file through which the nodes of the run share the times of their files.
     pub file_times: RawPath,
-    /// How it saves the host's files in its private directories, if it has such directories.
-    pub backups: Option<BackupConfig>,
+    /// Its own files, unless it runs in an image or a sandbox.
+    pub own_files: Option<OwnFiles>,
     /// The inherited socket to `master debug`, if that looks at this node.
     pub debug_link: Option<RawFd>,
     /// Where it saves stacks, if the master collects them.
@@ -103,15 +103,6 @@ pub struct NetworkConfig {
 
 /// The command line of the adapter for each server, by the server's name.
 pub type AdapterCommands = BTreeMap<String, Vec<String>>;
-
-/// Which of the host's files a supervisor saves before its node removes them, and where.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct BackupConfig {
-    /// Files that were created after this time since 1970 are not saved.
-    pub cutoff: Duration,
-    /// The master's directory for temporary files, as a path of the host without symbolic links.
-    pub temporary: RawPath,
-}
 
 /// The simulated disk of a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -42,31 +42,6 @@ pub enum SyscallAction {
     Unsupported(&'static str),
 }
 
-impl SyscallAction {
-    /// Also runs `last` with the kernel's result, if the kernel executes the syscall. The thread is scheduled as before.
-    pub fn followed_by(self, syscall: &Registers, last: impl FnOnce(&mut Supervisor, i64) + 'static) -> Self {
-        match self {
-            Self::PassThrough => Self::PassAs(*syscall, Box::new(last)),
-            Self::PassAs(rewritten, after) => Self::PassAs(
-                rewritten,
-                Box::new(move |supervisor, result| {
-                    after(supervisor, result);
-                    last(supervisor, result);
-                }),
-            ),
-            Self::Execute(rewritten, on_exit) => Self::Execute(
-                rewritten,
-                Box::new(move |supervisor, result| {
-                    let action = on_exit(supervisor, result);
-                    last(supervisor, result);
-                    action
-                }),
-            ),
-            other => other,
-        }
-    }
-}
-
 /// How to resume a stopped thread.
 #[derive(Default)]
 pub enum Resume {

@@ -28,7 +28,8 @@
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
 //! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time, the throttle for busy-waiting, timers and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
-//! | `namespaces/` | private directories, the user and IPC objects, where the host refuses namespaces; the random names of Unix sockets |
+//! | `own_files/` | keeps the node's changes from the host's files |
+//! | `namespaces/` | redirects paths; the user and IPC objects, where the host refuses namespaces; the random names of Unix sockets |
 //! | `placement/` | fixed addresses, where the host keeps them random |
 //! | `probes.rs` | finds out what the host lets a supervisor do |
 //! | `disk/` | power loss and disk faults in the data directory, on top of `splitbrain-disk` |
@@ -43,7 +44,6 @@
 //! | `arch/` | all that depends on the architecture |
 //! | `streams.rs`, `terminal.rs`, `console.rs` | the pipes for stdin and stdout, and the terminal and status of a console |
 //! | `captured_output/` | lets the log and the output of commands only grow |
-//! | `user_files/` | tells `splitbrain-files` what programs do to the user's files |
 //! | `assertions.rs`, `line_buffering.rs`, `growing_file.rs` | the assertions that programs report, and lines from a file that grows |
 //! | `network/` | the IP stack (`splitbrain-tcpip`) and its syscalls, epoll, interfaces, netlink, and the commands and adapters that run alongside the program |
 //! | `spin/`, `watchdog.rs` | find a thread that never stops, park it, and say where it is |
@@ -97,6 +97,7 @@ mod master_pipe;
 mod memory;
 mod namespaces;
 mod network;
+mod own_files;
 mod placement;
 mod poller;
 mod probes;
@@ -130,7 +131,6 @@ mod thread;
 mod time;
 mod timers;
 mod tracing;
-mod user_files;
 mod vdso;
 mod wait;
 mod watchdog;

@@ -254,7 +254,7 @@ fn start(config: &SupervisorConfig, argv: &[String], rng_seed: Draw) -> io::Resu
     supervisor.watchdog.set_stress_interval(config.stress_interval_us.map(Duration::from_micros));
     supervisor.clock.set_initial_date(date);
     supervisor.clock.advance_to(now.0 * MICROSECOND);
-    supervisor.adopt_files(&config.file_times, config.emulated_mounts.as_ref(), config.backups.clone());
+    supervisor.adopt_files(config)?;
     for volume in config.image.iter().flat_map(|volumes| &volumes.new) {
         supervisor.adopt_volume(volume)?;
     }

@@ -52,7 +52,7 @@ impl Supervisor {
         self.begin_step(start)?;
         let deadline = self.run_threads(start);
         self.inodes.end_step();
-        self.write_changes_of_step();
+        self.report_file_uses();
         self.debug_end_of_step();
         if let Ok(deadline) = deadline {
             log::debug!(target: TIME, "the step is over; waits {}", shown_deadline(deadline));

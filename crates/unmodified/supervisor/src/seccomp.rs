@@ -140,6 +140,7 @@ mod tests {
         has_stalls: false,
         has_cost: false,
         emulates_namespaces: false,
+        emulates_mounts: false,
         emulates_ids: false,
         is_in_image: false,
         places_mappings: false,

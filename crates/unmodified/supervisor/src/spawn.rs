@@ -10,7 +10,7 @@ use std::{fs, io};
 use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
-use splitbrain_container::{BackupConfig, EmulatedMounts, RawPath, is_foreign_program, program_paths};
+use splitbrain_container::{RawPath, SupervisorConfig, is_foreign_program, program_paths};
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_core::node_options::NodeOptions;
@@ -25,13 +25,13 @@ use crate::clock::Clock;
 use crate::console::ConsoleProgress;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::launcher::{TracedCommand, Variable};
-use crate::machine::host_entries::state::HostEntries;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::paths::LastLink;
 use crate::machine::real_stat::RealStat;
 use crate::machine::virtual_files::Substitutes;
 use crate::namespaces::files::emulate_mounts;
+use crate::own_files::state::PathUse;
 use crate::placement::state::MappingPlacement;
 use crate::poller::Poller;
 use crate::process::{Process, is_go};
@@ -96,12 +96,12 @@ impl Supervisor {
             real_stat: RealStat::default(),
             unreported_gaps: Vec::new(),
             namespaces: None,
+            redirection: None,
             credentials: None,
             is_in_image: false,
             placement: MappingPlacement::if_needed(),
             data_directory: None,
-            host_entries: HostEntries::default(),
-            user_files: None,
+            own_files: None,
             captured_output: CapturedOutput::of_this_process(),
             debugger: None,
             spin: NodeSpin::default(),
@@ -118,18 +118,15 @@ impl Supervisor {
     }
 
     /// Gives the files that the master has prepared for the node virtual numbers and times.
-    pub fn adopt_files(&mut self, journal: &Path, mounts: Option<&EmulatedMounts>, backups: Option<BackupConfig>) {
-        let is_shared = self.inodes.open_journal(journal);
-        if let Some(mounts) = mounts {
+    pub fn adopt_files(&mut self, config: &SupervisorConfig) -> io::Result<()> {
+        self.inodes.open_journal(&config.file_times);
+        if let Some(mounts) = &config.emulated_mounts {
             emulate_mounts(self, mounts);
         }
-        self.data_directory = std::env::var_os(DATA_FOLDER).map(|it| self.path_on_host(it.as_ref(), LastLink::Keep));
-        if is_shared
-            && !self.is_in_image
-            && let Some(nodes) = journal.parent()
-        {
-            self.record_user_files(nodes, backups);
+        if let Some((files, nodes)) = config.own_files.as_ref().zip(config.file_times.parent()) {
+            self.use_own_files(files, nodes, config.network.is_some())?;
         }
+        self.data_directory = std::env::var_os(DATA_FOLDER).map(|it| self.path_on_host(it.as_ref(), LastLink::Keep));
         number_working_directories(self);
         // The master may have given a new or wiped directory the inode of a file that a node has known.
         let data =
@@ -138,6 +135,7 @@ impl Supervisor {
             self.note_created(HostInode::of(&file));
         }
         self.inodes.end_step();
+        Ok(())
     }
 
     /// Notes the files of a volume that has just been filled. They may have the inodes of files that a node has known.
@@ -181,6 +179,7 @@ impl Supervisor {
             // The filter is fixed here, also if the program is a wrapper that later executes a Go program.
             is_go: executable.is_some_and(|path| is_go(&path)),
             emulates_namespaces: self.namespaces.is_some(),
+            emulates_mounts: self.redirection.is_some(),
             places_mappings: self.placement.is_some(),
             emulates_ids: self.credentials.is_some(),
             is_in_image: self.is_in_image,
@@ -196,7 +195,7 @@ impl Supervisor {
                 None => DiskStops::None,
             },
         };
-        let on_host = directory.as_ref().map(|directory| self.path_on_host(directory, LastLink::Follow));
+        let on_host = directory.as_ref().map(|directory| self.prepare_directory(directory)).transpose()?;
         log::info!(target: SCHEDULER, "process {virtual_pid} starts: {argv:?}");
         let pid = self.launch(TracedCommand { profile, argv, variables, streams, directory: on_host })?;
         if let WaitStatus::Exited(..) = waitpid(pid, Some(WaitPidFlag::__WALL | WaitPidFlag::WUNTRACED))? {
@@ -218,6 +217,16 @@ impl Supervisor {
             self.note_entered_directory(pid, &directory);
         }
         Ok(pid)
+    }
+
+    /// Returns the kernel's path of the directory in which a process is about to start.
+    fn prepare_directory(&mut self, directory: &Path) -> io::Result<PathBuf> {
+        let Some(mut path) = self.resolve_own_path(directory, LastLink::Follow) else {
+            return Ok(directory.to_owned());
+        };
+        self.redirection_mut().paths.prefer_mount(&path);
+        self.prepare_resolved(&mut path, PathUse::Hold)?;
+        Ok(path.on_host)
     }
 
     fn launch(&mut self, command: TracedCommand<'_>) -> io::Result<Pid> {

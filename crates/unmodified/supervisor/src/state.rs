@@ -22,14 +22,14 @@ use crate::disk::Disk;
 use crate::disk::Wipe;
 use crate::ids::{Pid, Tid, VirtualPid};
 use crate::machine::credentials::Credentials;
-use crate::machine::host_entries::state::HostEntries;
 use crate::machine::inodes::Inodes;
 use crate::machine::ipc_ids::IpcIds;
 use crate::machine::real_stat::RealStat;
 use crate::machine::virtual_files::Substitutes;
 use crate::memory::UserMemory;
-use crate::namespaces::state::EmulatedNamespaces;
+use crate::namespaces::state::{EmulatedNamespaces, PathRedirection};
 use crate::network::Network;
+use crate::own_files::state::NodeFiles;
 use crate::placement::state::MappingPlacement;
 use crate::poller::Poller;
 use crate::process::VDSO_DATA_OFFSET;
@@ -48,7 +48,6 @@ use crate::terminal::EmulatedTerminal;
 use crate::time::{Nanoseconds, SECOND, UPTIME_SECONDS};
 use crate::timers::{CpuTimer, Timers};
 use crate::tracing::{Signal, WaitStatus};
-use crate::user_files::state::FileRecorders;
 use crate::wait::{Wait, WaitReason};
 use crate::watchdog::Watchdog;
 
@@ -94,6 +93,8 @@ pub struct Supervisor {
     pub unreported_gaps: Vec<Finding>,
     /// `None` if the node has real namespaces, or needs none.
     pub namespaces: Option<EmulatedNamespaces>,
+    /// `None` if the kernel has all mounts of the node, as in an image.
+    pub redirection: Option<PathRedirection>,
     /// The ids with which the program and commands start, if they are emulated and can change.
     pub credentials: Option<Credentials>,
     /// Whether its root directory is a container image. The host's files are then not visible.
@@ -102,9 +103,8 @@ pub struct Supervisor {
     pub placement: Option<MappingPlacement>,
     /// The path by which the supervisor reaches `{data}`.
     pub data_directory: Option<PathBuf>,
-    pub host_entries: HostEntries,
-    /// `None` in a sandbox, whose files all end with the attempt.
-    pub user_files: Option<FileRecorders>,
+    /// `None` in an image or a sandbox, which keep the node from the host's files.
+    pub own_files: Option<NodeFiles>,
     pub captured_output: CapturedOutput,
     /// `None` unless `master debug` looks at this node.
     pub debugger: Option<Box<Debugger>>,

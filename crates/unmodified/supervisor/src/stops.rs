@@ -191,7 +191,7 @@ impl Supervisor {
         let action = self.placing_mapping(tid, &syscall, action);
         let action = translate_autobound(self, tid, &syscall, action);
         let action = self.pace_syscall_loop(tid, &syscall, action);
-        let resume = match self.recording_changes(&syscall, action) {
+        let resume = match action {
             SyscallAction::PassThrough => Resume::Continue,
             SyscallAction::Return(result) => {
                 self.note_bufferable(tid, &syscall, result);

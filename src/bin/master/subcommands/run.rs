@@ -21,7 +21,7 @@ use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, T
 use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
 use splitbrain_orchestrator::{Interruption, RunError};
 use splitbrain_os::whole_file::may_be_replaced;
-use splitbrain_process::{ResidentNodes, inherit_backup_cutoff};
+use splitbrain_process::ResidentNodes;
 use splitbrain_protocols::Protocol;
 use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY, stacks_command};
 use splitbrain_script::Source;
@@ -300,9 +300,6 @@ fn recorded(
     {
         let attempt = || "watch the parent `master test`".to_owned();
         follow_parent(reporter.request.parent).map_err(SystemError::while_trying(attempt))?;
-        if let Some(cutoff) = reporter.request.backup_cutoff {
-            inherit_backup_cutoff(cutoff);
-        }
     }
     let system = system_file(arguments.parameters.system.as_deref())?;
     // Built-in nodes start no processes.

@@ -11,6 +11,7 @@ mod image;
 mod validation;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -47,6 +48,7 @@ arguments! {
         port: Option<Port> => key_and_name("port", "PORT"),
         ready: Option<Text> => key_and_name("ready", "TEXT"),
         folder: Option<Text> => key_and_name("folder", "PATH"),
+        share: Option<CommandLine> => key_and_name("share", "PATH..."),
         user: Option<Text> => key_and_name("user", "NAME"),
         environment: Option<Variables> => key_and_name("env", "NAME=VALUE"),
         outside: Option<OutsideServices> => key_and_name("outside", "[NAME=]HOST:PORT"),
@@ -214,6 +216,7 @@ impl RunProgram {
             network,
             environment: self.environment.clone().unwrap_or_default(),
             folder: self.working_directory(),
+            shared: self.share.clone().unwrap_or_default(),
             port,
             ready: self.ready.clone(),
             outside: self.outside.clone().unwrap_or_default(),
@@ -251,12 +254,13 @@ impl RunProgram {
     }
 
     /// Returns the working directory. With `network=localhost` it is a copy by default: such programs keep their state
-    /// there, where the next run would find it.
+    /// there, which a crash should reach.
     fn working_directory(&self) -> WorkingDirectory {
+        let shares_project = self.share.iter().flatten().any(|path| Path::new(path) == Path::new("."));
         match self.folder.as_deref() {
             // The option names a directory in the image.
             _ if self.image.is_some() => WorkingDirectory::Inherited,
-            None if self.network == Some(ProgramNetwork::Localhost) => WorkingDirectory::Copy(None),
+            None if self.network == Some(ProgramNetwork::Localhost) && !shares_project => WorkingDirectory::Copy(None),
             None => WorkingDirectory::Inherited,
             Some("{project}") => WorkingDirectory::Project,
             Some("{copy}") => WorkingDirectory::Copy(None),
@@ -303,7 +307,10 @@ impl Command for RunProgram {
                       same COMMAND. Two options make a run in virtual time the same on every host: with \
                       `folder={project}`, servers and `exec` commands see your working directory under a fixed path, \
                       and with `user`, they run as the user NAME, whoever runs `master`. With `folder={copy}`, the \
-                      default for `network=localhost`, each node works in its own copy of your working directory.\n\n\
+                      default for `network=localhost`, each node works in a copy of your working directory, which is its `{data}`.\n\n\
+                      What a node writes in your working directory, your home directory or /tmp stays on that node, and \
+                      other writes to your files fail. `share` names the files and directories to which nodes have real \
+                      access; see `master help manual disks`.\n\n\
                       With `image`, the servers run in a container image: the output of `docker save`, an OCI layout \
                       or a directory. It implies `network=ip`. COMMAND replaces the image's command, unless it is \
                       `\"\"`. `entrypoint`, `env`, `folder` and `user` override the image's settings. In `volumes`, \

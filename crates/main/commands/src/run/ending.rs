@@ -53,8 +53,6 @@ impl Runner {
         }
         self.experiment.sum_up_unanswered(&self.script_name);
         self.shut_down()?;
-        let moved_files = self.experiment.cluster().save_moved_files();
-        self.experiment.report_all(moved_files)?;
         // Programs may have read or written more while they exited.
         self.experiment.report_gaps_of_programs()
     }

@@ -28,6 +28,8 @@ pub struct ScriptOutcome {
     pub gaps: Vec<Finding>,
     /// The results and the advice that the user was told.
     pub notes: Vec<Finding>,
+    /// The notes on files that a passing run keeps to itself. They may explain a difference from a golden file.
+    pub file_hints: Vec<Finding>,
     /// The verdict of the error that has stopped the run before its end.
     pub stop: Option<Verdict>,
     /// Why the run stopped before its end, or `None` if it did not. The text may have several lines; all but the first
@@ -99,14 +101,19 @@ impl Runner {
             let _ = self.judge_history_so_far();
         }
         let _ = self.experiment.report_last_gaps();
-        let judge = self.experiment.judge();
         let stop = result.as_ref().err().map(RunError::verdict);
+        let mut file_hints = self.cluster().file_hints();
+        if decide(self.experiment.judge().findings(), stop, VerdictPolicy::default()) != Verdict::Passed {
+            let _ = self.experiment.report_all(file_hints.drain(..));
+        }
+        let judge = self.experiment.judge();
         let (notes, gaps) = judge.gaps_and_notes().iter().cloned().partition(|it| it.severity == Severity::Note);
         let mut outcome = ScriptOutcome {
             verdict: decide(judge.findings(), stop, VerdictPolicy::default()),
             failures: judge.failures().to_vec(),
             gaps,
             notes,
+            file_hints,
             stop,
             stopped,
             stop_log: Vec::new(),

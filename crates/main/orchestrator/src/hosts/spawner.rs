@@ -78,12 +78,6 @@ pub trait Spawner {
         None
     }
 
-    /// Notes a command line before a node runs it, because the command may move the user's files.
-    fn before_command(&self, _words: &[String]) {}
-
-    /// Saves the user's files that a node has moved to its disk, before a fault changes what is there.
-    fn save_user_files(&self, _name: NodeName) {}
-
     /// Notes that the disk of a dead server is wiped.
     fn note_wipe(&mut self, _name: NodeName) {}
 
@@ -98,9 +92,9 @@ pub trait Spawner {
         BTreeSet::new()
     }
 
-    /// Saves the user's files in all directories of the nodes, which have ended. Returns the nodes that have moved any.
-    fn save_all_user_files(&self) -> BTreeSet<NodeName> {
-        BTreeSet::new()
+    /// Returns notes on writes that were refused, and on files that one node has written and another has missed.
+    fn file_hints(&self) -> Vec<Finding> {
+        Vec::new()
     }
 
     /// Saves the stacks of programs at a failure.
@@ -113,8 +107,8 @@ pub trait Spawner {
         None
     }
 
-    /// Returns why the run cannot start again now. In an interactive run, the user may have edited files.
-    fn obstacle_to_rerun(&self, _is_interactive: bool) -> Option<String> {
+    /// Returns why the run cannot start again now.
+    fn obstacle_to_rerun(&self) -> Option<String> {
         None
     }
 

@@ -15,8 +15,6 @@ pub struct Attempts {
     pub(super) goal: Option<AbandonedStep>,
     /// Whether this attempt has found a spin loop, so that the run must start again.
     pub is_abandoned: bool,
-    /// Whether the user has had time to edit files between commands.
-    pub is_interactive: bool,
     /// Whether Ctrl-C has ended a command, at a moment that no attempt can repeat.
     pub was_cancelled: bool,
     /// Why the run did not start again for the first loop that was preempted.

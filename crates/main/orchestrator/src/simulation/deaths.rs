@@ -95,10 +95,6 @@ impl SimulatedCluster {
     ) -> Result<(), RunError> {
         let received = disk_exit.as_ref().and_then(|exit| exit.received);
         let last_packets = self.close_sockets(name, death)?;
-        // Unreported files are removed after any death.
-        if death == Death::Crashed || self.capabilities(name).node_protocol {
-            self.spawner.save_user_files(name);
-        }
         let DiskAfterCrash { losses, undone, files, unreported_writes, unused_fault } = self.kill_host(name, death)?;
         let node = self.node(name);
         let unsent = node.disk.drop_delayed();

@@ -24,7 +24,6 @@ impl SimulatedCluster {
         fault: DiskFault,
         line: usize,
     ) -> Result<Vec<UnusedFault>, RunError> {
-        self.spawner.save_user_files(name);
         if matches!(fault, DiskFault::Wipe) {
             let node = self.node(name);
             node.wiped_after = Some(node.incarnation);
@@ -62,7 +61,6 @@ impl SimulatedCluster {
         pattern: &FilePattern,
         line: usize,
     ) -> Result<Vec<UnusedFault>, RunError> {
-        self.spawner.save_user_files(name);
         let disk = &mut self.node(name).disk;
         let (file, unused) = match fault {
             DiskFault::Fail(access) => (None, disk.fail(FailingCalls { access, files: Some(pattern.clone()) }, line)),

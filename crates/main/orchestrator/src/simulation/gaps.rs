@@ -1,7 +1,7 @@
 //! Hands over what a cluster has found that the run could not test.
 
 use splitbrain_core::base::NodeName;
-use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::finding::Finding;
 
 use crate::simulation::state::SimulatedCluster;
 
@@ -33,16 +33,10 @@ impl SimulatedCluster {
         self.nodes.keys().filter_map(|name| Some(self.at_last_wipe(name, self.spawner.gap_after_wipe(name)?))).collect()
     }
 
-    /// Saves the user's files that nodes have moved, and returns a gap for each such node. The nodes must have ended.
+    /// Returns the notes that may explain a failure by what nodes could not do with the user's files.
     #[must_use]
-    pub fn save_moved_files(&self) -> Vec<Finding> {
-        let gap = |node| {
-            let node = self.services.name_of(node);
-            let message =
-                format!("the next run will not find the files that {node} took away; let it copy them instead");
-            Finding::new(Code::UserFiles, message)
-        };
-        self.spawner.save_all_user_files().into_iter().map(gap).collect()
+    pub fn file_hints(&self) -> Vec<Finding> {
+        self.spawner.file_hints()
     }
 
     /// Looks for the reports of sanitizers in the output of a command at a node.

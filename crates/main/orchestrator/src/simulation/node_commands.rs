@@ -22,7 +22,6 @@ impl SimulatedCluster {
         words: &[String],
         kind: CommandKind,
     ) -> Result<Option<NodeCommand>, RunError> {
-        self.spawner.before_command(words);
         self.note_command_start(name)?;
         let number = self.numbers.control + 1;
         if self.capabilities(name).network

@@ -67,7 +67,7 @@ impl SimulatedCluster {
         } else if self.attempts.reruns.max(known.len()) >= MAX_RERUNS {
             Some(format!("it has reached the limit of {MAX_RERUNS} reruns"))
         } else {
-            self.spawner.obstacle_to_rerun(self.attempts.is_interactive)
+            self.spawner.obstacle_to_rerun()
         }
     }
 
@@ -87,11 +87,6 @@ impl SimulatedCluster {
     #[must_use]
     pub fn rerun_obstacle(&self) -> Option<&str> {
         self.attempts.obstacle.as_deref()
-    }
-
-    /// Notes that the user has had time to edit files between commands.
-    pub fn note_interaction(&mut self) {
-        self.attempts.is_interactive = true;
     }
 
     /// Notes that Ctrl-C has ended a command, at a moment that no attempt can repeat.

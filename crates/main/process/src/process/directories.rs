@@ -1,13 +1,15 @@
 //! The paths of a node's directories, on the host and as the node sees them.
 
-use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::{FOLDER_OF_NODES, RawPath};
-use splitbrain_core::base::NodeName;
-use splitbrain_files::NodeDirectories;
+use splitbrain_container::{FOLDER_OF_NODES, OwnFiles};
+use splitbrain_core::base::{NodeName, SystemError};
+use splitbrain_orchestrator::NodeSpec;
 
+use crate::launcher::unusable_option;
+use crate::own_files::own_files;
 use crate::process::{Processes, absolute};
+use crate::storage::StorageSlot;
 
 impl Processes {
     /// Returns the directory with all files of a node, which outlive its process.
@@ -32,17 +34,25 @@ impl Processes {
         data
     }
 
-    /// Returns the directories that stay shared even if they are in `/tmp`, which each node has of its own: nodes and
-    /// the user exchange files in them. `directory` is where the program begins. A directory that this user cannot reach
-    /// is left out.
-    pub(super) fn shared_directories(&self, directory: Option<&str>) -> Vec<RawPath> {
-        let shared = [Some(Path::new(".")), Some(self.nodes.as_path()), directory.map(Path::new)];
-        shared.into_iter().flatten().filter_map(|directory| directory.canonicalize().ok()).map(RawPath::from).collect()
+    /// Returns the own files of a node, unless a sandbox hides the host's from it. `directory` is where its program
+    /// begins, if the script has named that.
+    pub(super) fn files_of(
+        &self,
+        name: NodeName,
+        program: &NodeSpec,
+        directory: Option<&str>,
+    ) -> Result<Option<OwnFiles>, SystemError> {
+        if self.confinement.as_ref().is_none_or(|confinement| confinement.shares_host_files()) {
+            return own_files(name, program, directory, &self.nodes).map(Some);
+        }
+        if program.shared.is_empty() {
+            return Ok(None);
+        }
+        Err(unusable_option("share", "the sandboxes of `master grade` share no files; remove it, or use `--box off`"))
     }
 
-    pub(super) fn keep_directories(&mut self, node: NodeName, private: [OwnedFd; 3]) {
-        let data = self.data_of(node);
-        let new = || NodeDirectories::new(node, data, &self.nodes, &self.user_files);
-        self.directories.entry(node).or_insert_with(new).replace(private);
+    pub(super) fn storage_of(&mut self, name: NodeName) -> StorageSlot {
+        let directory = absolute(&self.directory_of(name));
+        self.storages.entry(name).or_insert_with(|| StorageSlot::new(&directory)).clone()
     }
 }

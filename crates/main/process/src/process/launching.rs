@@ -5,8 +5,7 @@ use std::rc::Rc;
 
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::wire::program_disk::DiskSetup;
-use splitbrain_files::NodeDirectories;
-use splitbrain_orchestrator::{Beginning, Runtime, ServerProgram, Spawner as _};
+use splitbrain_orchestrator::{Beginning, Runtime, ServerProgram};
 use splitbrain_os::open_files;
 use splitbrain_os::temporary::TemporaryDirectory;
 
@@ -46,11 +45,10 @@ impl Processes {
         } else {
             None
         };
-        if let (Some(spec), Some(data)) = (program.piped(), &data) {
-            self.before_command(&spec.words);
-            let new = || Rc::new(NodeDirectories::new(name, data.clone(), &self.nodes, &self.user_files));
-            self.plain_directories.entry(name).or_insert_with(new);
-        }
+        let files = match program.piped() {
+            Some(spec) if name.is_server() => self.files_of(name, spec, None)?,
+            _ => None,
+        };
         let watchdog = self.watchdog()?;
         let disk = match disk {
             Some(setup) => Some((setup.clone(), self.undo_log(name)?)),
@@ -61,7 +59,8 @@ impl Processes {
             program: program.clone(),
             log: directory.join("log"),
             data,
-            directories: self.plain_directories.get(&name).map(Rc::downgrade).unwrap_or_default(),
+            files,
+            storage: self.storage_of(name),
             context: self.context.clone(),
             watchdog,
             beginning,

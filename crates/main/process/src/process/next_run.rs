@@ -2,8 +2,6 @@
 
 use std::fs;
 use std::io;
-use std::path::PathBuf;
-use std::rc::Rc;
 
 use splitbrain_core::base::SystemError;
 use splitbrain_core::run_directory::remove_tree;
@@ -11,7 +9,6 @@ use splitbrain_orchestrator::RunLoops;
 
 use crate::cpus::pin_to_nth_cpu;
 use crate::process::Processes;
-use crate::reruns::outside_changes;
 
 impl Processes {
     /// Prepares the next run: empties the directories of the nodes, and keeps what was learned about programs.
@@ -25,16 +22,8 @@ impl Processes {
             pin_to_nth_cpu(worker + std::process::id() as usize);
         }
         self.context.file_times.remove();
-        self.user_files.borrow_mut().forget_found();
         self.forget_nodes().map_err(SystemError::while_trying(|| format!("empty {}", self.nodes.display())))?;
         Ok(self.without_nodes().knowing_loops(RunLoops::default()))
-    }
-
-    /// Returns the files outside the nodes that supervised programs have changed in the last run.
-    #[must_use]
-    pub fn changed_files(&self) -> Vec<PathBuf> {
-        // There is no directory if no node has started.
-        outside_changes(&self.nodes).map(|changes| changes.paths()).unwrap_or_default()
     }
 
     /// Ends the processes that wait for the next run. Returns whether the last run has reused any.
@@ -43,7 +32,7 @@ impl Processes {
     }
 
     pub(super) fn without_nodes(&self) -> Self {
-        Self { user_files: Rc::clone(&self.user_files), ..Self::new(self.context.clone(), self.nodes.clone()) }
+        Self::new(self.context.clone(), self.nodes.clone())
     }
 
     /// Empties the directories of the nodes. A log is emptied and not removed, because an idle process still writes to

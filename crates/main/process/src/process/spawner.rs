@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use splitbrain_core::base::{NodeKind, NodeName, SystemError};
 use splitbrain_core::finding::{Code, Finding};
-use splitbrain_files::NodeDirectories;
 use splitbrain_orchestrator::{
     Beginning, FailureMoment, Host, NodeFiles, NodeStart, OptionRequirement, RunLoops, ServerProgram, Spawner,
     StackDigest, Transport,
@@ -28,10 +27,8 @@ impl Spawner for Processes {
     }
 
     fn fallbacks(&self) -> Vec<Finding> {
-        let mut messages = Vec::from_iter(self.context.fallbacks.borrow().iter().cloned());
-        let missing_protection = self.directories.values().find_map(NodeDirectories::missing_protection);
-        messages.extend(missing_protection.map(|cause| cause.to_string()));
-        let warnings = messages.into_iter().map(|message| Finding::new(Code::HostFallback, message));
+        let fallbacks = self.context.fallbacks.borrow();
+        let warnings = fallbacks.iter().map(|message| Finding::new(Code::HostFallback, message));
         self.context.unsupervised.borrow().iter().cloned().chain(warnings).collect()
     }
 
@@ -66,24 +63,8 @@ impl Spawner for Processes {
         })
     }
 
-    fn before_command(&self, words: &[String]) {
-        // A confined program cannot move the user's files.
-        if self.confinement.is_none() {
-            self.user_files.borrow_mut().list(words);
-        }
-    }
-
     fn save_stacks(&self, failure: &FailureMoment<'_>) -> StackDigest {
         self.context.stacks.as_ref().map(|stacks| stacks.save(failure)).unwrap_or_default()
-    }
-
-    fn save_user_files(&self, name: NodeName) {
-        if let Some(directories) = self.directories.get(&name) {
-            directories.save_data();
-        }
-        if let Some(directories) = self.plain_directories.get(&name) {
-            directories.save_data();
-        }
     }
 
     fn files_surviving_wipe(&self, name: NodeName) -> BTreeSet<PathBuf> {
@@ -104,25 +85,16 @@ impl Spawner for Processes {
         self.wipe_gap(name)
     }
 
-    fn save_all_user_files(&self) -> BTreeSet<NodeName> {
-        let plain = self.plain_directories.iter().map(|(name, directories)| (name, directories.as_ref()));
-        let mut nodes = BTreeSet::new();
-        for (name, directories) in self.directories.iter().chain(plain) {
-            directories.save_all();
-            if directories.has_had_moved_files() {
-                nodes.insert(*name);
-            }
-        }
-        nodes
+    fn file_hints(&self) -> Vec<Finding> {
+        self.hints_on_files()
     }
 
     fn loops(&self) -> Option<&RunLoops> {
         Some(&self.context.loops)
     }
 
-    fn obstacle_to_rerun(&self, is_interactive: bool) -> Option<String> {
-        let has_parallel_runs = self.context.worker.is_some() || self.confinement.is_some();
-        reruns::obstacle(&self.context, &self.nodes, is_interactive || has_parallel_runs)
+    fn obstacle_to_rerun(&self) -> Option<String> {
+        reruns::obstacle(&self.context, &self.nodes)
     }
 
     fn reset(&mut self) -> Result<(), SystemError> {

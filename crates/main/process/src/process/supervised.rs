@@ -2,19 +2,21 @@
 
 use std::fs;
 use std::io;
+use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::{AdapterCommands, NetworkConfig, NodeNamespaces, PROJECT_FOLDER, RawPath, escape_variable};
+use splitbrain_container::{
+    AdapterCommands, NetworkConfig, NodeNamespaces, OwnFiles, PROJECT_FOLDER, RawPath, escape_variable,
+    link_entries_of_copy,
+};
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::gateway::{Access, ClientCommands};
 use splitbrain_core::run_directory::remove_tree;
-use splitbrain_files::NodeDirectories;
 use splitbrain_orchestrator::{
-    Host, LineCapture, NodeSpec, Ports, ReadinessProbe, ReadinessSigns, Runtime, Spawner as _, WorkingDirectory,
+    Host, LineCapture, NodeSpec, Ports, ReadinessProbe, ReadinessSigns, Runtime, WorkingDirectory,
 };
 use splitbrain_os::features::HostFeature;
-use splitbrain_os::platform::platform;
 use splitbrain_protocols::node::DATA_FOLDER;
 
 use crate::launcher::Launcher;
@@ -22,7 +24,7 @@ use crate::private_directories::NodeMounts;
 use crate::process::images::ImageStart;
 use crate::process::{Processes, absolute, check_working_directory, create_directory};
 use crate::process_host::ProcessHost;
-use crate::project_copy::copy_working_directory;
+use crate::storage::NodeStorage;
 
 impl Processes {
     /// Starts a server, or a client in which commands can run, under a supervisor.
@@ -38,9 +40,12 @@ impl Processes {
         self.renames_nodes = true;
         let spec = if name.is_server() { program.image.as_ref() } else { None };
         let image = spec.map(|spec| self.prepare_image(name, spec, &program.words)).transpose()?;
-        self.before_command(program.words_of(name.kind));
+        let storage = launcher.storage.get();
         let commands = self.create_output_directory(launcher)?;
         let fill_in = |word: &String| self.hosts.fill_in_at_start(word, name, &data);
+        let has_program = !program.words_of(name.kind).is_empty();
+        let directory = program.folder.path().filter(|_| has_program).map(fill_in);
+        let files = if image.is_some() { None } else { self.files_of(name, program, directory.as_deref())? };
         let mut variables = vec![(DATA_FOLDER.to_owned(), data.display().to_string())];
         let mut network = NetworkConfig {
             hostname: self.hosts.services.name_of(name),
@@ -48,7 +53,7 @@ impl Processes {
             address: if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) },
             hosts: RawPath::from(&self.hosts.path),
             output_directory: RawPath::from(&commands),
-            project_directory: self.prepare_project(name, program)?,
+            project_directory: self.prepare_project(name, program, files.as_ref())?,
             working_directory: None,
             access: None,
         };
@@ -69,16 +74,18 @@ impl Processes {
         }
         network.access = self.access_of(name, program, signs.port);
         let log_start = launcher.log_length();
-        let directory = if words.is_empty() { None } else { program.folder.path().map(fill_in) };
-        let private = self.private_directories(name, program, directory.as_deref(), image.as_ref())?;
-        let (mut pipes, directories) = launcher.start_with_network(network, &variables, &words, &private)?;
+        let last_mount = storage.mount();
+        let private = self.private_directories(name, program, files, image.as_ref(), &storage, last_mount.as_ref())?;
+        let (mut pipes, mount) = launcher.start_with_network(network, &variables, &words, &private)?;
+        drop(last_mount);
         launcher.collect_stacks_of(&pipes);
-        if let Some(ImageStart { mounts, stop_signal, .. }) = image {
-            pipes.stop_signal = stop_signal;
-            let [root, ..] = directories;
-            self.image_roots.get_mut(&name).expect("the image was prepared").keep(mounts, root);
-        } else {
-            self.keep_directories(name, directories);
+        match (image, mount) {
+            (Some(ImageStart { mounts, stop_signal, .. }), Some(root)) => {
+                pipes.stop_signal = stop_signal;
+                self.image_roots.get_mut(&name).expect("the image was prepared").keep(mounts, root);
+            }
+            (None, Some(mount)) => storage.keep_mount(mount),
+            (_, None) => {}
         }
         let ports = if self.hosts.is_localhost { Ports::Shared(Vec::new()) } else { Ports::Reported(Vec::new()) };
         let mut host = ProcessHost::new(launcher, pipes, Runtime::SupervisedSockets, lines);
@@ -137,17 +144,19 @@ impl Processes {
         Ok(Some(directory.into()))
     }
 
-    /// Prepares the private directories of a supervised node. `directory` is where its program begins.
-    fn private_directories(
-        &mut self,
+    /// Prepares the private directories of a supervised node. `kept` is the mount of its storage, if it has had one.
+    fn private_directories<'a>(
+        &'a self,
         name: NodeName,
         program: &NodeSpec,
-        directory: Option<&str>,
+        files: Option<OwnFiles>,
         image: Option<&ImageStart>,
-    ) -> Result<NodeMounts<'_>, SystemError> {
-        let mounts = NodeNamespaces {
+        storage: &NodeStorage,
+        kept: Option<&'a OwnedFd>,
+    ) -> Result<NodeMounts<'a>, SystemError> {
+        let mut mounts = NodeNamespaces {
             name: self.hosts.services.name_of(name),
-            shared: self.shared_directories(directory),
+            files,
             nodes: Some(absolute(&self.nodes).into()),
             device: None,
             user: program.options.user.clone(),
@@ -168,41 +177,24 @@ impl Processes {
             });
         }
         let needed = if mounts.user.is_some() { HostFeature::UserNamespaces } else { HostFeature::Mounts };
-        let mut emulated = None;
-        if self.context.lacks(needed) {
-            self.check_is_executable(&self.nodes, &[])?;
-            let created = self.emulated_directories.create(name, &absolute(&self.directory_of(name)), &mounts);
-            emulated =
-                Some(created.map_err(SystemError::while_trying(|| format!("create the directories of {name}")))?);
+        if !self.context.lacks(needed) {
+            return Ok(NodeMounts { mounts, kept, emulated: None, user_ids: None });
         }
-        Ok(NodeMounts {
-            mounts,
-            emulated,
-            user_ids: None,
-            kept: self.directories.get(&name).and_then(NodeDirectories::tmp),
-        })
-    }
-
-    /// Warns if a node cannot execute files in one of its directories, and refuses a program that is among them.
-    fn check_is_executable(&self, directory: &Path, words: &[String]) -> Result<(), SystemError> {
-        if !platform().is_noexec(directory) {
-            return Ok(());
-        }
-        let feature = HostFeature::ExecutableTmp;
-        let why =
-            format!("the run directory is mounted with `noexec`, so {}; {}", feature.consequence(), feature.remedy());
-        if let Some(program) = words.first()
-            && program.contains('/')
-            && platform().is_noexec(&directory.join(program))
-        {
-            return Err(SystemError { attempt: format!("execute `{program}`"), source: io::Error::other(why) });
-        }
-        self.context.fallbacks.borrow_mut().insert(why);
-        Ok(())
+        self.context.warn_if_noexec(&self.nodes);
+        let attempt = || format!("create the directories of {name}");
+        let files = mounts.files.as_ref().map(|files| storage.holding(files)).transpose();
+        mounts.files = files.map_err(SystemError::while_trying(attempt))?;
+        let emulated = storage.emulate_mounts(&mounts, &self.nodes).map_err(SystemError::while_trying(attempt))?;
+        Ok(NodeMounts { mounts, kept: None, emulated: Some(emulated), user_ids: None })
     }
 
     /// Returns the directory in which a node's program and commands start, unless they inherit the master's.
-    fn prepare_project(&self, name: NodeName, program: &NodeSpec) -> Result<Option<RawPath>, SystemError> {
+    fn prepare_project(
+        &self,
+        name: NodeName,
+        program: &NodeSpec,
+        files: Option<&OwnFiles>,
+    ) -> Result<Option<RawPath>, SystemError> {
         match program.folder {
             WorkingDirectory::Project => {
                 fs::read_dir(".").map_err(SystemError::while_trying(|| "open the working directory".to_owned()))?;
@@ -213,13 +205,19 @@ impl Processes {
                 let attempt = || format!("copy the working directory for {name}");
                 let copied = match &self.confinement {
                     Some(confinement) => confinement.move_copy(name, &data),
-                    None => copy_working_directory(&data, &self.nodes),
+                    None => fill_copy(files.expect("only an image or a sandbox has no own files"), &data),
                 };
                 copied.map_err(SystemError::while_trying(attempt))?;
-                self.check_is_executable(&data, program.words_of(name.kind))?;
+                self.context.warn_if_noexec(&data);
                 Ok(Some(data.into()))
             }
             WorkingDirectory::Inherited | WorkingDirectory::Path(_) => Ok(None),
         }
     }
+}
+
+/// Makes a data directory look like the project, unless it has files from an earlier start. The supervisor copies a file
+/// when the node changes it.
+fn fill_copy(files: &OwnFiles, data: &Path) -> io::Result<()> {
+    if fs::read_dir(data)?.next().is_some() { Ok(()) } else { link_entries_of_copy(files, &files.project, data) }
 }

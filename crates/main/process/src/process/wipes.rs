@@ -3,19 +3,20 @@
 //! Without a supervisor, the guard of a wiped node watches which files it opens. In a sandbox, a node can write only
 //! to a few directories of its own, and it is enough that a file exists there.
 
-use std::fs::{self, Metadata};
+use std::fs;
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::{WipeFinding, WipeMonitorConfig, path_outside_node};
+use splitbrain_container::{WipeFinding, WipeMonitorConfig};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::run_directory::OwnerAccess;
-use splitbrain_files::{SurvivorRead, entries_below};
+use splitbrain_files::{SurvivorRead, files_below};
 use splitbrain_os::file_content::FileContent;
 
 use crate::confinement::ScratchDirectory;
-use crate::first_starts::await_file_time;
+use crate::file_clock::await_file_time;
 use crate::process::{Processes, SHIM_DIRECTORY, absolute};
+use crate::storage::is_unchanged_copy;
 
 /// The last wipe of a server that has run without a supervisor.
 pub(super) struct LastWipe(WipeMonitorConfig);
@@ -34,7 +35,7 @@ impl Processes {
 
     /// Makes the guards of a node's later incarnations watch for the files that it may have written so far.
     pub(super) fn watch_for_old_files(&mut self, name: NodeName) {
-        let Some(first_start) = self.context.first_starts.of(name) else { return };
+        let Some(first_start) = self.storage_of(name).get().first_unsupervised_start() else { return };
         let period = first_start..await_file_time();
         if let Some(LastWipe(wipe)) = self.wipes.get_mut(&name) {
             wipe.period = period;
@@ -58,7 +59,7 @@ impl Processes {
         let mut blindness = None;
         for finding in self.last_wipe(node)?.read_findings() {
             let (action, path, content) = match finding {
-                WipeFinding::OldFile(path, content) => ("read", self.path_for_user(&path), content),
+                WipeFinding::OldFile(path, content) => ("read", self.path_for_user(node, &path), content),
                 WipeFinding::MovedIntoData(path, content) => {
                     ("used the moved or linked file", Path::new("{data}").join(path), content)
                 }
@@ -78,9 +79,9 @@ impl Processes {
         blindness.as_deref().map(unwatched_gap)
     }
 
-    fn path_for_user(&self, in_node: &Path) -> PathBuf {
+    fn path_for_user(&self, node: NodeName, in_node: &Path) -> PathBuf {
         let project = std::env::current_dir().unwrap_or_default();
-        let path = path_outside_node(in_node, &self.nodes, &project);
+        let path = self.storages[&node].get().outside_mirror(in_node);
         path.strip_prefix(project).unwrap_or(&path).to_owned()
     }
 }
@@ -106,17 +107,12 @@ fn unwatched_gap(cause: &str) -> Finding {
 /// Returns the files that a node has written and that may hold data.
 pub(super) fn data_files(directory: &ScratchDirectory) -> Vec<PathBuf> {
     let _access = OwnerAccess::to_directories(&directory.on_host);
-    let written = entries_below(&directory.on_host, usize::MAX).filter_map(|(path, file)| {
+    let written = files_below(&directory.on_host).filter_map(|(path, file)| {
         let relative = path.strip_prefix(&directory.on_host).expect("it was found there");
         let in_node = Path::new(directory.in_node).join(relative);
-        let may_be_data = file.is_file() && SurvivorRead::after_wipe(&in_node, FileContent::of(&path)).code().is_some();
+        let may_be_data = SurvivorRead::after_wipe(&in_node, FileContent::of(&path)).code().is_some();
         let is_input = directory.original.as_ref().is_some_and(|root| is_unchanged_copy(&file, &root.join(relative)));
         (may_be_data && !is_input).then_some(in_node)
     });
     written.collect()
-}
-
-fn is_unchanged_copy(copy: &Metadata, original: &Path) -> bool {
-    let Ok(original) = original.symlink_metadata() else { return false };
-    original.len() == copy.len() && original.modified().ok() == copy.modified().ok()
 }

@@ -5,8 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use splitbrain_container::{DeviceConfig, NodeNamespaces, RawPath, escape_variable, node_command};
 use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_files::NodeDirectories;
-use splitbrain_orchestrator::{Beginning, Host, NodeSpec, ReadinessSigns, Spawner as _};
+use splitbrain_orchestrator::{Beginning, Host, NodeSpec, ReadinessSigns};
 use splitbrain_protocols::node::DATA_FOLDER;
 
 use crate::cpus::unpin;
@@ -32,8 +31,8 @@ impl Processes {
         };
         let log_start = started.log_start;
         let log_pipe = started.log_pipe.clone();
-        let (child, network, directories) = started.await_network(name)?;
-        self.keep_directories(name, directories);
+        let (child, network, storage) = started.await_network(name)?;
+        self.storage_of(name).get().keep_mount(storage);
         let log = self.directory_of(name).join("log");
         let watchdog = self.watchdog()?;
         let interruption = self.context.interruption.clone();
@@ -46,19 +45,16 @@ impl Processes {
 
     /// Starts a server, or a client in which commands can run.
     pub(super) fn start_with_device(
-        &self,
+        &mut self,
         name: NodeName,
         program: &NodeSpec,
         beginning: Beginning,
     ) -> Result<StartedNode, SystemError> {
         assert!(self.confinement.is_none(), "confined programs run in virtual time");
-        // No supervisor reports what this program removes, so every path of its `run` line counts.
-        let mut words = program.words.clone();
-        words.extend(program.environment.iter().map(|(_, value)| value).chain(program.folder.path()).cloned());
-        self.before_command(&words);
         // Programs that run in real time work at the same time.
         unpin();
-        self.context.first_starts.note(name, name.is_server() && beginning.may_be_wiped);
+        let storage = self.storage_of(name).get();
+        storage.note_unsupervised_start(name.is_server() && beginning.may_be_wiped);
         let wipe = self.last_wipe(name);
         let data = self.data_of(name);
         create_directory(&data)?;
@@ -74,19 +70,15 @@ impl Processes {
         }
         let outside = program.outside.iter().map(|service| self.hosts.route_to(service)).collect();
         let device = Some(DeviceConfig { address: address_of(name), hosts: RawPath::from(&self.hosts.path), outside });
-        let shared = self.shared_directories(directory.as_deref());
+        let files = self.files_of(name, program, directory.as_deref())?.map(|files| storage.holding(&files));
+        let files =
+            files.transpose().map_err(SystemError::while_trying(|| format!("create the directories of {name}")))?;
         let namespaces =
-            NodeNamespaces { name: self.hosts.services.name_of(name), shared, device, ..NodeNamespaces::default() };
+            NodeNamespaces { name: self.hosts.services.name_of(name), files, device, ..NodeNamespaces::default() };
         if name.is_server() {
             command.args(program.words.iter().map(fill_in));
             command.envs(program.environment.iter().map(|(name, value)| (escape_variable(name), fill_in(value))));
         }
-        StartedNode::start(
-            &namespaces,
-            wipe,
-            &mut command,
-            log,
-            self.directories.get(&name).and_then(NodeDirectories::tmp),
-        )
+        StartedNode::start(&namespaces, wipe, &mut command, log, storage.mount().as_ref())
     }
 }

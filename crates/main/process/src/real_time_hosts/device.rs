@@ -34,50 +34,50 @@ pub struct NodeNetwork {
 }
 
 impl StartedNode {
-    /// Starts a guard that makes a network. `private_tmp` is the `/tmp` of the node's last incarnation.
+    /// Starts a guard that makes a network. `storage` is that of the node's last incarnation.
     pub fn start(
         namespaces: &NodeNamespaces,
         wipe: Option<WipeMonitorConfig>,
         command: &mut Command,
         log: File,
-        private_tmp: Option<&OwnedFd>,
+        storage: Option<&OwnedFd>,
     ) -> Result<Self, SystemError> {
         let attempt = || format!("start {}", namespaces.name);
         let (socket, theirs) = UnixStream::pair().map_err(SystemError::while_trying(attempt))?;
         let log_start = log.metadata().map_err(SystemError::while_trying(attempt))?.len();
         let (log_pipe, stderr) = output_pipe(log).map_err(SystemError::while_trying(attempt))?;
         command.process_group(0).stdin(Stdio::piped()).stdout(OwnedFd::from(theirs)).stderr(stderr);
-        let private_tmp: Vec<_> = private_tmp.iter().map(|directory| directory.as_fd()).collect();
-        send_descriptors(&socket, &private_tmp, b"-").map_err(SystemError::while_trying(attempt))?;
+        let storage: Vec<_> = storage.iter().map(|directory| directory.as_fd()).collect();
+        send_descriptors(&socket, &storage, b"-").map_err(SystemError::while_trying(attempt))?;
         let mut child = command.spawn().map_err(SystemError::while_trying(attempt))?;
         send_configs(&mut child, &guard_config(namespaces, wipe));
         Ok(Self { child, log_start, log_pipe, socket })
     }
 
-    /// Waits until the guard has sent the network device, and the node's private directories.
+    /// Waits until the guard has sent the network device, and the node's storage.
     /// From then on the socket serves as the child's output, because it ends with the node.
-    pub fn await_network(self, name: NodeName) -> Result<(Child, NodeNetwork, [OwnedFd; 3]), SystemError> {
+    pub fn await_network(self, name: NodeName) -> Result<(Child, NodeNetwork, OwnedFd), SystemError> {
         let Self { mut child, socket, .. } = self;
-        let received = receive_device(&socket).and_then(|(network, directories)| {
+        let received = receive_device(&socket).and_then(|(network, storage)| {
             fcntl(&network.device, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-            Ok((network, directories))
+            Ok((network, storage))
         });
-        let (network, directories) =
+        let (network, storage) =
             received.map_err(SystemError::while_trying(|| format!("create a network namespace for {name}")))?;
         child.stdout = Some(ChildStdout::from(OwnedFd::from(socket)));
-        Ok((child, network, directories))
+        Ok((child, network, storage))
     }
 }
 
-fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, [OwnedFd; 3])> {
+fn receive_device(socket: &UnixStream) -> io::Result<(NodeNetwork, OwnedFd)> {
     let mut text = [0; 1024];
     let (length, files) = receive_descriptors(socket, &mut text)?;
     let text = String::from_utf8_lossy(&text[..length]).into_owned();
     // The text is the pid if the guard has succeeded, and otherwise its error.
-    if let Ok([device, directories @ ..]) = <[OwnedFd; 4]>::try_from(files)
+    if let Ok([device, storage]) = <[OwnedFd; 2]>::try_from(files)
         && let Ok(first_pid) = text.parse()
     {
-        return Ok((NodeNetwork { device: File::from(device), first_pid }, directories));
+        return Ok((NodeNetwork { device: File::from(device), first_pid }, storage));
     }
     if text.is_empty() {
         return Err(io::Error::other("its guard process has exited"));

@@ -604,7 +604,7 @@ codes! {
     }
 
     Warning, HostFallback, Host {
-        /// The host lacks a feature, so the run may not repeat, or a protection is missing.
+        /// The host lacks a feature, so the run may not repeat.
         HostFallback = "host-fallback",
         /// Real time has influenced the run.
         MayNotRepeat = "may-not-repeat",
@@ -613,11 +613,6 @@ codes! {
     Warning, DataOutsideDisk, Host {
         /// After a crash, a server has read data that it had synced outside its data directory.
         FileOutsideDisk = "file-outside-disk",
-    }
-
-    Warning, InheritedFiles, Host {
-        /// A run of a search has changed files that later runs find.
-        InheritedFiles = "inherited-files",
     }
 
     Warning, Sanitizer, Host {
@@ -650,8 +645,6 @@ codes! {
         MessageStorm = "message-storm",
         /// A program with a restart policy has exited with an error without a fault.
         RestartedAfterFailure = "restarted-after-failure",
-        /// A node has moved or removed files of the user, or was kept from that.
-        UserFiles = "user-files",
         /// A history that `master check` reads is irregular, and was read as the message says.
         IrregularHistory = "irregular-history",
         /// The ID of an accepted failure covers several messages.
@@ -781,6 +774,10 @@ codes! {
     Note, Other, Host {
         /// A process has crashed because of a disk fault, or belongs to a client or a dependency.
         ExcusedCrash = "excused-crash",
+        /// In a run that has not passed, a node has tried to change a file of the host that is neither its own nor shared.
+        WriteOutsideNode = "write-outside-node",
+        /// In a run that has not passed, a node has looked for a file that only another node has.
+        FileOfOtherNode = "file-of-other-node",
         /// Operations have got no response. Under `--strict` the run is undecided.
         Unanswered = "unanswered",
     }

@@ -73,8 +73,6 @@ pub enum GapKind {
     HostFallback,
     /// A random role stood for other servers than a reader of the script would expect.
     MisleadingRole,
-    /// A run of a search changed files that the next run finds.
-    InheritedFiles,
     /// Anything else.
     #[default]
     #[serde(other)]

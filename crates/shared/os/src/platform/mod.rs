@@ -19,7 +19,6 @@ use std::time::SystemTime;
 use nix::errno::Errno;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-use rustix::fs::OFlags;
 
 #[cfg(target_os = "linux")]
 pub use linux::Linux;
@@ -27,13 +26,6 @@ pub use posix::{ProcessMark, await_end_of_parent};
 
 /// The locale of nodes. Older versions of macOS have no `C.UTF-8`.
 pub const LOCALE: &str = if cfg!(target_os = "macos") { "en_US.UTF-8" } else { "C.UTF-8" };
-
-/// The flag with which a file is read without a change of its access time, if there is one.
-#[cfg(target_os = "linux")]
-pub const NO_ATIME: Option<OFlags> = Some(OFlags::NOATIME);
-/// Other systems have no such flag.
-#[cfg(not(target_os = "linux"))]
-pub const NO_ATIME: Option<OFlags> = None;
 
 /// Returns the platform of this host.
 #[must_use]

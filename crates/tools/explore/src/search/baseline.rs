@@ -4,7 +4,7 @@
 //! The run has the script's own seed, whatever the seeds of the search, so all shards agree on its result. It waits
 //! where a schedule has faults, and then heals the network as a schedule does.
 
-use splitbrain_core::finding::{Finding, GapKind};
+use splitbrain_core::finding::Finding;
 
 use crate::run::ScheduleOutcome;
 use crate::run::gaps::{SearchGap, can_follow_from_faults, is_lack_of_evidence};
@@ -17,8 +17,8 @@ const SEEDS_WITHOUT_EVIDENCE: u64 = 3;
 pub(super) enum Baseline {
     /// The search may begin. All its schedules have these gaps.
     Searchable(Vec<SearchGap>),
-    /// The run has failed. These gaps may explain that.
-    Failed(Box<Counterexample>, Vec<SearchGap>),
+    /// The run has failed.
+    Failed(Box<Counterexample>),
     /// These gaps would leave every schedule without evidence.
     Undecided(Vec<SearchGap>),
 }
@@ -43,16 +43,11 @@ impl Baseline {
             let lack = lack_of_evidence(&outcome);
             let ScheduleOutcome { plan, failure, uses_wall_clock, load, gaps, .. } = outcome;
             let misses = gaps.iter().filter_map(miss_without_faults).collect();
-            // A program may create a file only if it is missing, and so only in this run.
-            let gaps: Vec<_> = gaps.into_iter().filter(|it| it.gap.kind == GapKind::InheritedFiles).collect();
             if let Some(failure) = failure {
-                return Self::Failed(
-                    Box::new(Counterexample { seed, plan, failure, uses_wall_clock }),
-                    gaps.into_iter().map(|gap| gap.of_seed(seed)).collect(),
-                );
+                return Self::Failed(Box::new(Counterexample { seed, plan, failure, uses_wall_clock }));
             }
             if lack.is_empty() {
-                return Self::Searchable([misses, load.warnings, gaps].concat());
+                return Self::Searchable([misses, load.warnings].concat());
             }
             first_lack.get_or_insert_with(|| lack.into_iter().map(|gap| gap.of_seed(seed)).collect());
         }

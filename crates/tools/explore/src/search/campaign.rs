@@ -127,8 +127,8 @@ impl Campaign<'_> {
                 self.empty_report(sweep.as_ref()).undecided_without_faults(gaps)
             }
             Baseline::Undecided(_) => self.empty_report(sweep.as_ref()).with_tally(Tally::default()),
-            Baseline::Failed(found, gaps) => {
-                self.empty_report(sweep.as_ref()).failed_without_faults(on_own_thread(|| self.keep(*found))?, gaps)
+            Baseline::Failed(found) => {
+                self.empty_report(sweep.as_ref()).failed_without_faults(on_own_thread(|| self.keep(*found))?)
             }
         };
         Ok((report, false))

@@ -1,14 +1,12 @@
 //! Executes schedules and scripts with servers as processes.
 
 use std::cell::{Cell, RefCell};
-use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use splitbrain_commands::RunOptions;
-use splitbrain_core::base::{Span, SystemError, listed};
+use splitbrain_core::base::{Span, SystemError};
 use splitbrain_core::fault::StallCommand;
-use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, TraceHash};
 use splitbrain_orchestrator::{HungThread, InMemory, Interruption};
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -17,14 +15,9 @@ use splitbrain_process::Processes;
 use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
 use crate::run::failure::{FailureCause, ScheduleFailure};
-use crate::run::gaps::SearchGap;
 use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
 use crate::shrink::Counterexample;
 use crate::switches::SearchSwitches;
-
-/// Directories whose files only save time.
-const CACHES: [&str; 3] = [".cache", "__pycache__", ".pytest_cache"];
-const MAX_NAMED_FILES: usize = 5;
 
 /// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
 #[must_use]
@@ -135,29 +128,7 @@ impl ProgramRunner {
         if outcome.failure.is_some() && (self.processes.forget_idle_nodes() || outcome.is_supervised_timeout) {
             outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
         }
-        outcome.gaps.extend(self.inherited_files().map(SearchGap::from));
         outcome
-    }
-
-    /// Returns a warning if the last run has left files that the next one finds.
-    fn inherited_files(&self) -> Option<Finding> {
-        let mut files = self.processes.changed_files();
-        files.retain(|path| !path.iter().any(|part| CACHES.iter().any(|cache| part == *cache)));
-        if files.is_empty() {
-            return None;
-        }
-        let names = listed(
-            files.iter().take(MAX_NAMED_FILES).map(|path| format!("`{}`", path.to_string_lossy().escape_debug())),
-        );
-        let more = if files.len() > MAX_NAMED_FILES { " and more" } else { "" };
-        let home = std::env::home_dir();
-        let is_in_home = |path: &PathBuf| home.as_ref().is_some_and(|home| path.starts_with(home));
-        let option = if files.iter().any(is_in_home) { "`user=NAME` for a private $HOME" } else { "`folder={copy}`" };
-        let message = format!(
-            "a run changed {names}{more}, which later runs inherit, so a seed may not repeat on its own; \
-             keep files in {{data}} or $SPLITBRAIN_DATA, or add {option} to `run`"
-        );
-        Some(Finding::new(Code::InheritedFiles, message))
     }
 
     /// Executes a plan, and returns the threads that hang at its first failure.

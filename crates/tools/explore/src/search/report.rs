@@ -270,9 +270,8 @@ impl SearchReport {
     }
 
     /// Turns an empty report into that of a script that has failed without faults.
-    pub(super) fn failed_without_faults(self, found: ReportedSchedule, gaps: Vec<SearchGap>) -> Self {
-        Self { broken_without_faults: true, found: vec![ReportedSchedule { id: None, ..found }], gaps, ..self }
-            .with_digest()
+    pub(super) fn failed_without_faults(self, found: ReportedSchedule) -> Self {
+        Self { broken_without_faults: true, found: vec![ReportedSchedule { id: None, ..found }], ..self }.with_digest()
     }
 
     /// Turns an empty report into that of a script that has had no evidence without faults.
@@ -286,7 +285,7 @@ impl SearchReport {
         let mut gaps = tally.gaps.of_search(self.schedules);
         if !self.found.is_empty() {
             // There is no pass to qualify, but these may explain a finding.
-            gaps.retain(|it| matches!(it.gap.kind, GapKind::HostFallback | GapKind::InheritedFiles));
+            gaps.retain(|it| it.gap.kind == GapKind::HostFallback);
         }
         // Other shards may have tested them.
         let untested = if self.shard.is_some() { 0 } else { tally.calls.untested_count() };

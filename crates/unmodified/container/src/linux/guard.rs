@@ -13,13 +13,15 @@ use splitbrain_sys::{ForkResult, fork, reset_signal_action};
 
 use crate::command::SUPERVISOR_COMMAND;
 use crate::guard::{
-    GuardConfig, Guarded, HANDLED_SIGNALS, SAVE_STACKS, close_stdin_and_stdout, end_like, open_null, run_guarded,
+    FileProtection, GuardConfig, Guarded, HANDLED_SIGNALS, SAVE_STACKS, close_stdin_and_stdout, end_like, open_null,
+    run_guarded,
 };
 use crate::linux::capabilities::{SERVER_CAPABILITIES, drop_namespace_capabilities, keep_capabilities};
 use crate::linux::executable::Executable;
 use crate::linux::ipc_keys::remove_listed_objects;
-use crate::linux::namespaces::{enter_private_folders, start_with_device};
+use crate::linux::namespaces::{enter_own_files, enter_with_storage, start_with_device};
 use crate::linux::syscall_service::{forward_to_guard, serve_program};
+use crate::linux::write_limits::limit_writes;
 use crate::node_namespaces::NodeNamespaces;
 use crate::process_tree::follow_parent;
 
@@ -37,9 +39,14 @@ pub fn isolating_guard(
     words: &[String],
     node_main: NodeMain,
 ) -> io::Result<ExitCode> {
-    if let Some(namespaces @ NodeNamespaces { device: None, .. }) = &config.namespaces
-        && !enter_private_folders(namespaces)?
-    {
+    let has_entered = match (&config.namespaces, &config.protection) {
+        (Some(node @ NodeNamespaces { device: None, .. }), _) => {
+            enter_with_storage(|kept| node.enter_for_supervisor(kept))?
+        }
+        (_, Some(FileProtection::Mounts(files))) => enter_with_storage(|kept| enter_own_files(files, kept))?,
+        (_, Some(FileProtection::WritesOnlyBelow(_)) | None) => true,
+    };
+    if !has_entered {
         // The master has the reason. The log of the node is no place for it.
         return Ok(ExitCode::FAILURE);
     }
@@ -106,6 +113,9 @@ fn become_program(
     }
     if let Some((socket, wipe)) = to_guard.zip(config.wipe.as_ref()) {
         forward_to_guard(&socket, wipe)?;
+    }
+    if let Some(FileProtection::WritesOnlyBelow(writable)) = &config.protection {
+        limit_writes(writable)?;
     }
     Err(Executable::find(words).exec(|command| command))
 }

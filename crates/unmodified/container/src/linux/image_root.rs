@@ -6,7 +6,7 @@
 
 use std::ffi::CString;
 use std::fs::File;
-use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{env, io};
@@ -21,7 +21,7 @@ use splitbrain_os::tree_copy::{EntryChoice, copy_contents, copy_tree, unchanged}
 
 use crate::linux::host_errors::{refusal, while_trying};
 use crate::linux::host_loader::keep_host_loader;
-use crate::linux::mounts::{attach, change_root, copy_mount, mount_devices, mount_in_memory};
+use crate::linux::mounts::{attach, change_root, copy_mount, fd_path, mount_devices, mount_in_memory};
 use crate::node_namespaces::ImageMounts;
 use crate::private_folders::FOLDER_OF_NODES;
 
@@ -30,9 +30,8 @@ const XFS_SUPER_MAGIC: FsType = FsType(0x5846_5342);
 /// The files that every container has. The supervisor provides their content.
 const NETWORK_FILES: [&str; 4] = ["hostname", "hosts", "mtab", "resolv.conf"];
 
-/// Changes the root of this mount namespace. `kept` is the root of the node's last start. Returns the node's private
-/// directories, with the root in place of `/tmp`.
-pub(super) fn enter_image(image: &ImageMounts, kept: Option<OwnedFd>, nodes: &Path) -> io::Result<[OwnedFd; 3]> {
+/// Changes the root of this mount namespace. `kept` is the root of the node's last start. Returns the new root.
+pub(super) fn enter_image(image: &ImageMounts, kept: Option<OwnedFd>, nodes: &Path) -> io::Result<OwnedFd> {
     keep_host_loader()?;
     // This comes first, because the new mounts are below that directory.
     let nodes = copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)?;
@@ -63,7 +62,7 @@ pub(super) fn enter_image(image: &ImageMounts, kept: Option<OwnedFd>, nodes: &Pa
     attach(&nodes, &nodes_point?)?;
     change_root(&root).map_err(while_trying("change the root directory"))?;
     env::set_current_dir("/")?;
-    Ok([kept, File::open("/dev/shm")?.into(), File::open("/run")?.into()])
+    Ok(kept)
 }
 
 fn mount_overlay(image: &ImageMounts, root: &Path) -> io::Result<()> {
@@ -145,10 +144,6 @@ fn mount_run(run: &Path) -> io::Result<()> {
     mount_in_memory(run, c"mode=755")?;
     copy_contents(fd_path(&covered).as_ref(), run, unchanged)?;
     Ok(())
-}
-
-fn fd_path(file: &File) -> String {
-    format!("/proc/self/fd/{}", file.as_raw_fd())
 }
 
 fn mount_dev(dev: &Path) -> io::Result<()> {

@@ -1,13 +1,13 @@
 //! Isolation, which exists only on Linux.
 //!
 //! - `guard.rs` starts a program with it, and `executable.rs` executes the program's file.
-//! - `namespaces.rs` gives a program a network namespace, `mounts.rs` gives it a private `/tmp`, and `relay.rs` forwards
+//! - `namespaces.rs` gives a program a network namespace, `mounts.rs` gives it a private `/run`, and `relay.rs` forwards
 //!   connections out of that namespace. `ipc_keys.rs` cleans up after a node that has no namespaces.
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
 //!   the host. `host_errors.rs` explains why the host could not isolate it, and `probes.rs` tries whether it can.
-//! - `host_links.rs` protects the user's files from a node in real time, and `wipe_monitor.rs` watches what a wiped
-//!   node uses. `syscall_service.rs` passes them the syscalls that `stopped_syscalls.rs` stops. `old_files.rs` decides
-//!   which files are older than the wipe.
+//! - `overlays.rs` gives a program without a supervisor its own files. `write_limits.rs` stands in without namespaces.
+//! - `wipe_monitor.rs` watches what a wiped node uses. `syscall_service.rs` passes it the syscalls that
+//!   `stopped_syscalls.rs` stops. `old_files.rs` decides which files are older than the wipe.
 //! - `image_root.rs` makes an image the root directory of a node, and `host_loader.rs` starts `master` from within that.
 //! - `bpf.rs` has the parts of filters.
 //! - `sandbox` runs an untrusted program, for `master grade`.
@@ -17,13 +17,13 @@ mod capabilities;
 mod executable;
 mod guard;
 mod host_errors;
-mod host_links;
 mod host_loader;
 mod image_root;
 mod ipc_keys;
 mod mounts;
 mod namespaces;
 mod old_files;
+mod overlays;
 mod probes;
 mod relay;
 mod sandbox;
@@ -31,6 +31,7 @@ mod socket_filter;
 mod stopped_syscalls;
 mod syscall_service;
 mod wipe_monitor;
+mod write_limits;
 
 pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 pub use executable::{Executable, is_foreign_program, program_paths};

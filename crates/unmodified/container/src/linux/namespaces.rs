@@ -1,6 +1,5 @@
 //! Runs a program that uses TCP or UDP in Linux namespaces of its own. The program gets a host name, an address,
-//! [private directories](crate::private_folders) in place of those by which programs on one machine meet, and one
-//! network device, whose packets the master reads and writes.
+//! [its own files](crate::own_files), and one network device, whose packets the master reads and writes.
 //!
 //! Three processes form a chain, and each ends with the one before it:
 //! 1. The guard makes the namespaces, and sends the network device to the master.
@@ -10,7 +9,7 @@
 
 use std::io::{self, Read as _, Write as _};
 use std::net::Ipv4Addr;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
@@ -48,14 +47,15 @@ use crate::guard::not_started;
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities, limit_bounding_set};
 use crate::linux::host_errors::{is_refusal, refusal, while_trying};
 use crate::linux::image_root::enter_image;
-use crate::linux::mounts::mount_private_folders;
+use crate::linux::mounts::{mount_for_supervisor, mount_private_run};
+use crate::linux::overlays::OwnMounts;
 use crate::linux::relay::{open_routes, start_relay};
 use crate::linux::socket_filter::restrict_socket_families;
 use crate::linux::syscall_service::{forward_to_first_process, serve_node};
 use crate::linux::wipe_monitor::WipeMonitor;
 use crate::node_namespaces::{DeviceConfig, NodeNamespaces, REFUSED};
 use crate::node_user::NodeUser;
-use crate::private_folders::LinkStyle;
+use crate::own_files::OwnFiles;
 use crate::program_variables::unescape_variables;
 use crate::wipe_findings::WipeMonitorConfig;
 
@@ -72,31 +72,47 @@ pub(super) const WITHOUT_NETWORK: CloneFlags =
     CloneFlags::CLONE_NEWNS.union(CloneFlags::CLONE_NEWUTS).union(CloneFlags::CLONE_NEWIPC);
 
 impl NodeNamespaces {
-    /// Sets the host name, directories and user in the new namespaces of this process. Returns the private directories.
-    pub(super) fn set_up(&self, kept: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
-        sethostname(self.name.as_bytes()).map_err(while_trying("set the hostname"))?;
+    /// Moves this process into the namespaces of a supervised node. `kept` is the storage of its last start, or its root
+    /// if it runs in an image. Returns that for the next start.
+    ///
+    /// The network stays that of the host, because the supervisor emulates the socket syscalls.
+    pub(super) fn enter_for_supervisor(&self, kept: Option<OwnedFd>) -> io::Result<OwnedFd> {
+        enter_new_namespaces(WITHOUT_NETWORK)?;
+        if !geteuid().is_root() {
+            // The new user namespace has filled the bounding set, which an ordinary user cannot change after `exec`.
+            limit_bounding_set(SERVER_CAPABILITIES)?;
+        }
+        self.set_hostname()?;
         if let (Some(image), Some(nodes)) = (&self.image, &self.nodes) {
-            let directories = enter_image(image, kept, nodes)?;
+            let root = enter_image(image, kept, nodes)?;
             // The supervisor emulates the users of the image.
             become_user(NodeUser { name: "root" })?;
-            return Ok(directories);
+            return Ok(root);
         }
-        let user = self.user.as_deref().map(|name| NodeUser { name });
-        let style = if self.device.is_some() { LinkStyle::Relative } else { LinkStyle::Marked };
-        let directories = mount_private_folders(kept, &self.shared, self.nodes.as_ref(), user, style)
-            .map_err(while_trying("mount private directories"))?;
-        if let Some(user) = user {
-            become_user(user)?;
+        let storage = mount_for_supervisor(self, kept).map_err(while_trying("mount private directories"))?;
+        if let Some(name) = &self.user {
+            become_user(NodeUser { name })?;
         }
-        Ok(directories)
+        Ok(storage)
     }
+
+    fn set_hostname(&self) -> io::Result<()> {
+        sethostname(self.name.as_bytes()).map_err(while_trying("set the hostname"))
+    }
+}
+
+/// Moves this process into a mount namespace with the own files of a program that has neither a supervisor nor a
+/// network. `kept` is the storage of its last start. Returns that for the next start.
+pub(super) fn enter_own_files(files: &OwnFiles, kept: Option<OwnedFd>) -> io::Result<OwnedFd> {
+    enter_new_namespaces(CloneFlags::CLONE_NEWNS)?;
+    OwnMounts::prepare(files, kept).and_then(OwnMounts::attach).map_err(while_trying("mount private directories"))
 }
 
 /// Starts a program in namespaces of its own. Without `words`, only the first process of the namespaces runs there.
 ///
-/// Standard output is a socket to the master. The master first sends one byte, and with it the private `/tmp` from the
-/// node's last start, if there was one. This process answers with the network device, the private directories, and the
-/// number of the first process in the namespaces.
+/// Standard output is a socket to the master. The master first sends one byte, and with it the storage from the
+/// node's last start, if there was one. This process answers with the network device, the storage, and the number of
+/// the first process in the namespaces.
 ///
 /// # Errors
 /// The kernel refuses something. The master gets the text of the error in place of the answer.
@@ -110,18 +126,17 @@ pub(super) fn start_with_device(
     // The relay starts before the namespaces are made, so it stays in the network of the host.
     let relay = if config.outside.is_empty() { None } else { Some(start_relay(&config.outside)?) };
     let (_, mut kept) = receive_descriptors(&master, &mut [0])?;
-    let started = make_namespaces(node, config, kept.pop()).and_then(|directories| {
+    let started = make_namespaces(node, config, kept.pop()).and_then(|storage| {
         let device = create_device(config.address)?;
         if let Some(relay) = &relay {
             open_routes(relay, &config.outside).map_err(while_trying("set up forwarding to `outside` services"))?;
         }
         let (first, to_first) = start_first_process(wipe, words)?;
-        Ok((device, directories, first, to_first))
+        Ok((device, storage, first, to_first))
     });
     match started {
-        Ok((device, directories, first, to_first)) => {
-            let files: Vec<_> = [device.as_fd()].into_iter().chain(directories.iter().map(AsFd::as_fd)).collect();
-            send_descriptors(&master, &files, first.id().to_string().as_bytes())?;
+        Ok((device, storage, first, to_first)) => {
+            send_descriptors(&master, &[device.as_fd(), storage.as_fd()], first.id().to_string().as_bytes())?;
             // The first process tells the master how the program has ended, and not before the master has the device.
             send_descriptors(&to_first, &[master.as_fd()], b"-")?;
             // The relay ends when its socket is dropped. Without a drop it ends with this process, whose sockets the
@@ -137,8 +152,8 @@ pub(super) fn start_with_device(
     }
 }
 
-/// Moves this process into new namespaces, with an empty network. Returns the private directories.
-fn make_namespaces(node: &NodeNamespaces, config: &DeviceConfig, kept: Option<OwnedFd>) -> io::Result<[OwnedFd; 3]> {
+/// Moves this process into new namespaces, with an empty network. Returns the storage of its own files.
+fn make_namespaces(node: &NodeNamespaces, config: &DeviceConfig, kept: Option<OwnedFd>) -> io::Result<OwnedFd> {
     enter_new_namespaces(WITHOUT_NETWORK | CloneFlags::CLONE_NEWNET | CloneFlags::CLONE_NEWPID)?;
     // This setting belongs to the new network namespace. It lets every user listen on port 80, which root can do
     // anyway.
@@ -149,13 +164,19 @@ fn make_namespaces(node: &NodeNamespaces, config: &DeviceConfig, kept: Option<Ow
         let group = getegid().as_raw();
         let _ = fs::write("/proc/sys/net/ipv4/ping_group_range", format!("{group} {group}"));
     }
+    node.set_hostname()?;
+    let files = node.files.as_ref().expect("a node in real time has its own files");
+    let mounted = OwnMounts::prepare(files, kept).and_then(|mounts| {
+        mount_private_run(true)?;
+        mounts.attach()
+    });
+    let storage = mounted.map_err(while_trying("mount private directories"))?;
     mount_bind(&*config.hosts, "/etc/hosts").map_err(while_trying("mount a file over /etc/hosts"))?;
-    let directories = node.set_up(kept)?;
     for name in ["resolv.conf", "nsswitch.conf", "gai.conf"] {
         cover(&Path::new("/etc").join(name), &config.hosts.with_file_name(name))
             .map_err(while_trying("mount files over those in /etc"))?;
     }
-    Ok(directories)
+    Ok(storage)
 }
 
 pub(super) fn create_device(address: Ipv4Addr) -> io::Result<SyncDevice> {
@@ -233,31 +254,23 @@ pub(super) fn map_ids(user: u32, group: u32, outer_user: u32, outer_group: u32) 
     map("/proc/self/gid_map", format!("{group} {outer_group} 1"))
 }
 
-/// Gives this process, and all that it starts, the host name, the private directories, the System V memory and the
-/// `user` of a node. Its network is that of the host: in virtual time a supervisor emulates the socket syscalls.
+/// Calls `enter`, which moves this process into new namespaces, and exchanges the node's storage with the master.
 ///
-/// Standard input is a socket to the master. The master has sent one byte, and with it the private `/tmp` from the
-/// node's last start, if there was one, and a pipe. It gets the private directories, and the pipe becomes standard
-/// input.
+/// Standard input is a socket to the master. The master has sent one byte, and with it the storage from the node's last
+/// start, if there was one, and a pipe. It gets the storage back, and the pipe becomes standard input.
 ///
 /// Returns `false` if the kernel refuses something. The master then gets the reason in place of the answer. This
 /// process may have only a part of the directories, and must end.
 ///
 /// # Errors
 /// The master is gone.
-pub(super) fn enter_private_folders(node: &NodeNamespaces) -> io::Result<bool> {
+pub(super) fn enter_with_storage(enter: impl FnOnce(Option<OwnedFd>) -> io::Result<OwnedFd>) -> io::Result<bool> {
     let mut master = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     let (_, mut files) = receive_descriptors(&master, &mut [0])?;
     dup2_stdin(files.pop().ok_or_else(|| io::Error::other("`master` did not send a pipe"))?)?;
-    let entered = enter_new_namespaces(WITHOUT_NETWORK).and_then(|()| {
-        if !geteuid().is_root() {
-            // The new user namespace has filled the bounding set, which an ordinary user cannot change after `exec`.
-            limit_bounding_set(SERVER_CAPABILITIES)?;
-        }
-        node.set_up(files.pop())
-    });
+    let entered = enter(files.pop());
     match &entered {
-        Ok(directories) => send_descriptors(&master, &directories.each_ref().map(AsFd::as_fd), b"-")?,
+        Ok(storage) => send_descriptors(&master, &[storage.as_fd()], b"-")?,
         Err(error) => master.write_all(error.to_string().as_bytes())?,
     }
     Ok(entered.is_ok())

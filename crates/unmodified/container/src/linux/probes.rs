@@ -30,10 +30,8 @@ pub fn probe_fixed_addresses() -> io::Result<()> {
 /// # Errors
 /// The kernel refuses.
 pub fn probe_mounts(user: Option<&str>) -> io::Result<()> {
-    enter_new_namespaces(WITHOUT_NETWORK)?;
-    // A shared `/tmp` saves the links to its entries.
-    let (name, shared, user) = ("probe".to_owned(), vec!["/tmp".into()], user.map(str::to_owned));
-    NodeNamespaces { name, shared, user, ..NodeNamespaces::default() }.set_up(None).map(drop)
+    let node = NodeNamespaces { name: "probe".to_owned(), user: user.map(str::to_owned), ..NodeNamespaces::default() };
+    node.enter_for_supervisor(None).map(drop)
 }
 
 /// Enters the namespaces of a sandbox.

@@ -57,7 +57,7 @@ pub(super) fn native_number(syscall: &StoppedSyscall, table: &[SyscallNumbers]) 
 pub(super) struct Caller<'a> {
     syscall: &'a StoppedSyscall,
     /// Its directory in `/proc`.
-    pub process: PathBuf,
+    process: PathBuf,
     memory: File,
 }
 
@@ -108,7 +108,7 @@ impl<'a> Caller<'a> {
         })
     }
 
-    pub fn text(&self, index: usize) -> Option<PathBuf> {
+    fn text(&self, index: usize) -> Option<PathBuf> {
         let mut bytes = vec![0; libc::PATH_MAX as usize];
         // The read is short if the mapping ends.
         let count = self.memory.read_at(&mut bytes, self.argument(index)).ok()?;

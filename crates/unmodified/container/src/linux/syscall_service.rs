@@ -1,4 +1,4 @@
-//! Serves the stopped syscalls of programs that have no supervisor, for `host_links.rs` and `wipe_monitor.rs`.
+//! Serves the stopped syscalls of programs that have no supervisor, for `wipe_monitor.rs`.
 //!
 //! The program and each command have their own filter, and send its listener over a socket. It goes to the first process
 //! of a node that has namespaces, and otherwise to the guard. Each listener gets a thread there.
@@ -19,21 +19,12 @@ use splitbrain_sys::{StoppedSyscall, SyscallListener, SyscallReply};
 
 use crate::descriptors::{receive_descriptors, send_descriptors};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-use crate::linux::host_links::{NAME_CHANGES, reply_to_name_change};
 use crate::linux::stopped_syscalls::{Caller, native_number, stop_syscalls};
 use crate::linux::wipe_monitor::{WATCHED_SYSCALLS, WipeMonitor};
-use crate::missing_protection::MissingProtection;
 use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
 /// The abstract Unix socket of the first process, in the node's network namespace.
 const SOCKET_NAME: &str = "splitbrain-syscalls";
-
-/// Whether a node reaches the host's `/tmp` through links, whose targets `host_links.rs` protects.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum HostLinks {
-    Present,
-    Absent,
-}
 
 /// Starts the thread that accepts listeners. The caller must not have a filter yet, because the thread would inherit it.
 pub(super) fn serve_node(monitor: Option<Arc<WipeMonitor>>) -> io::Result<()> {
@@ -47,17 +38,13 @@ pub(super) fn forward_to_first_process(wipe: Option<&WipeMonitorConfig>) -> io::
     let mut socket = UnixStream::connect_addr(&SocketAddr::from_abstract_name(SOCKET_NAME)?)?;
     let mut is_watched = [0];
     socket.read_exact(&mut is_watched)?;
-    let mut syscalls = Vec::from(NAME_CHANGES);
-    if is_watched != [0] {
-        syscalls.extend(WATCHED_SYSCALLS);
+    if is_watched == [0] {
+        return Ok(());
     }
-    match stop_syscalls(&syscalls) {
+    match stop_syscalls(&WATCHED_SYSCALLS) {
         Ok(listener) => send_descriptors(&socket, &[listener.as_fd()], b"-"),
         Err(error) if matches!(error.raw_os_error(), Some(libc::EBUSY | libc::EINVAL)) => {
-            if let Some(wipe) = wipe {
-                wipe.report(&WipeFinding::Unwatched)?;
-            }
-            MissingProtection::NoListener.record()
+            wipe.map_or(Ok(()), |wipe| wipe.report(&WipeFinding::Unwatched))
         }
         Err(error) => Err(error),
     }
@@ -66,7 +53,7 @@ pub(super) fn forward_to_first_process(wipe: Option<&WipeMonitorConfig>) -> io::
 /// Starts the thread that serves the program of a guard.
 pub(super) fn serve_program(program: UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
     let monitor = WipeMonitor::new(wipe.clone());
-    spawn_without_signals(move || serve(&program, Some(&monitor), HostLinks::Absent))
+    spawn_without_signals(move || serve(&program, &monitor))
 }
 
 /// Lets the guard see the files that this thread opens, and those of all programs that it starts.
@@ -95,14 +82,14 @@ fn accept_listeners(socket: &UnixListener, monitor: Option<&Arc<WipeMonitor>>) -
         // Without a thread the connection is closed, and the other process fails instead of waiting.
         let _ = thread::Builder::new().spawn(move || {
             connection.write_all(&[u8::from(monitor.is_some())])?;
-            serve(&connection, monitor.as_deref(), HostLinks::Present)
+            monitor.map_or(Ok(()), |monitor| serve(&connection, &monitor))
         });
     }
     Ok(())
 }
 
 /// Decides the syscalls of one filter, until no process has that filter any more.
-fn serve(connection: &UnixStream, monitor: Option<&WipeMonitor>, links: HostLinks) -> io::Result<()> {
+fn serve(connection: &UnixStream, monitor: &WipeMonitor) -> io::Result<()> {
     let (_, mut files) = receive_descriptors(connection, &mut [0])?;
     let Some(listener) = files.pop().map(SyscallListener::from) else { return Ok(()) };
     loop {
@@ -116,17 +103,12 @@ fn serve(connection: &UnixStream, monitor: Option<&WipeMonitor>, links: HostLink
         }
         // Both calls fail only if the syscall has been interrupted, and then nobody waits for its result.
         if let Ok(syscall) = listener.receive() {
-            let _ = listener.reply(&syscall, reply_to(&listener, &syscall, monitor, links));
+            let _ = listener.reply(&syscall, reply_to(&listener, &syscall, monitor));
         }
     }
 }
 
-fn reply_to(
-    listener: &SyscallListener,
-    syscall: &StoppedSyscall,
-    monitor: Option<&WipeMonitor>,
-    links: HostLinks,
-) -> SyscallReply {
+fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall, monitor: &WipeMonitor) -> SyscallReply {
     // Only our own process that starts a command is outside the node's PID namespace.
     if syscall.tid == 0 {
         return SyscallReply::Execute;
@@ -136,11 +118,6 @@ fn reply_to(
     if caller.is_none() && !listener.is_waiting(syscall) {
         return SyscallReply::Fail(libc::EPERM);
     }
-    if let Some((monitor, number)) = monitor.zip(native_number(syscall, &WATCHED_SYSCALLS)) {
-        return monitor.reply_to(number, caller.as_ref());
-    }
-    match native_number(syscall, &NAME_CHANGES) {
-        Some(number) if links == HostLinks::Present => reply_to_name_change(number, caller.as_ref()),
-        Some(_) | None => SyscallReply::Execute,
-    }
+    native_number(syscall, &WATCHED_SYSCALLS)
+        .map_or(SyscallReply::Execute, |number| monitor.reply_to(number, caller.as_ref()))
 }

@@ -19,8 +19,15 @@ impl Supervisor {
     pub fn connect_debugger(&mut self, link: RawFd, incarnation: u64) -> io::Result<()> {
         let link = splitbrain_sys::adopt_fd(link)?;
         self.debugger = Some(Box::new(Debugger::new(link.into(), incarnation)));
-        let has_own_tmp = self.network.is_some();
-        self.with_debugger(|debugger, node| debugger.greet(node, has_own_tmp));
+        let above_tmp = match &self.own_files {
+            _ if self.network.is_none() => None,
+            Some(files) => Some(files.config.storage.to_path_buf()),
+            None => Some("/".into()),
+        };
+        if let Some(directory) = &above_tmp {
+            std::fs::create_dir_all(directory)?;
+        }
+        self.with_debugger(|debugger, node| debugger.greet(node, above_tmp.as_deref()));
         Ok(())
     }
 

@@ -1,5 +1,7 @@
 //! Answers the requests of `master debug` about a stopped process.
 
+use std::path::Path;
+
 use splitbrain_container::debug_link::{DebugReport, DebugRequest, DebugStop, DebugStopCause};
 
 use crate::debugger::state::{AttachTarget, Debugger};
@@ -8,9 +10,8 @@ use crate::ids::Tid;
 
 impl Debugger {
     /// Announces the supervisor, and returns when the debugger has sent its first plan.
-    pub(super) fn greet(&mut self, node: &NodeView<'_>, has_own_tmp: bool) {
-        let tmp = has_own_tmp.then(|| node.path_from_outside("/tmp".as_ref()));
-        self.send(&DebugReport::Hello(tmp));
+    pub(super) fn greet(&mut self, node: &NodeView<'_>, above_tmp: Option<&Path>) {
+        self.send(&DebugReport::Hello(above_tmp.map(|directory| node.path_from_outside(directory))));
         self.serve(node, None);
     }
 

@@ -35,7 +35,7 @@ impl Supervisor {
             now: self.clock.now(),
             tasks: &self.tasks,
             inodes: &self.inodes,
-            namespaces: self.namespaces.as_ref(),
+            redirection: self.redirection.as_ref(),
         };
         Some((disk, context))
     }

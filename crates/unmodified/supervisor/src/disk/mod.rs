@@ -46,7 +46,7 @@ use splitbrain_os::platform::platform;
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::ids::Tid;
 use crate::machine::inodes::Inodes;
-use crate::namespaces::state::EmulatedNamespaces;
+use crate::namespaces::state::PathRedirection;
 use crate::tasks::Tasks;
 use crate::time::Nanoseconds;
 
@@ -108,7 +108,7 @@ struct DiskContext<'a> {
     now: Nanoseconds,
     tasks: &'a Tasks,
     inodes: &'a Inodes,
-    namespaces: Option<&'a EmulatedNamespaces>,
+    redirection: Option<&'a PathRedirection>,
 }
 
 /// Returns a call that has no number and no details yet.

@@ -17,15 +17,15 @@ use crate::descriptors::fd_link;
 use crate::disk::writes::RequestedWrite;
 use crate::disk::{Disk, DiskContext, gaps, real_path};
 use crate::ids::{Fd, Tid};
-use crate::namespaces::state::EmulatedNamespaces;
+use crate::namespaces::state::PathRedirection;
 use crate::network::is_script_command;
 use crate::tasks::Tasks;
 
 const STDERR: Fd = Fd(libc::STDERR_FILENO);
 
 /// Returns a path as UTF-8, and relative to the working directory if it is below that.
-pub(super) fn shown(real: &Path, namespaces: Option<&EmulatedNamespaces>) -> PathBuf {
-    let real = &namespaces.map_or_else(|| real.to_owned(), |it| it.paths.in_node(real));
+pub(super) fn shown(real: &Path, redirection: Option<&PathRedirection>) -> PathBuf {
+    let real = &redirection.map_or_else(|| real.to_owned(), |it| it.paths.in_node(real));
     // Without a working directory, the path stays absolute.
     let directory = std::env::current_dir().unwrap_or_default();
     let relative = if directory.parent().is_some() { real.strip_prefix(&directory).unwrap_or(real) } else { real };
@@ -66,7 +66,7 @@ impl Disk {
             return;
         }
         let is_synchronous = flags.bits().cast_signed() & libc::O_DSYNC != 0;
-        self.notes.outside.note_opened(&file, path, &shown(&real, context.namespaces), is_synchronous);
+        self.notes.outside.note_opened(&file, path, &shown(&real, context.redirection), is_synchronous);
         self.note_outside_path(context, path, inode);
     }
 
@@ -75,8 +75,8 @@ impl Disk {
         if !self.notes.outside.follows(inode) {
             return;
         }
-        // Emulated namespaces have resolved some links already, which `path` no longer shows.
-        let followed = context.namespaces.iter().flat_map(|it| &it.followed_links).map(PathBuf::as_path);
+        // Emulated mounts have resolved some links already, which `path` no longer shows.
+        let followed = context.redirection.iter().flat_map(|it| &it.followed_links).map(PathBuf::as_path);
         let is_link_on_disk = |entry: &Path| entry.is_symlink() && self.name_of_entry(entry).is_some();
         if path.ancestors().chain(followed).any(is_link_on_disk) {
             self.notes.outside.note_linked(inode);
@@ -98,7 +98,7 @@ impl Disk {
             }
             self.notes.outside.forget(inode);
         } else if let Some(Ok(directory)) = real.parent().map(fs::metadata) {
-            self.notes.outside.note_name(inode, &shown(&real, context.namespaces), HostInode::of(&directory));
+            self.notes.outside.note_name(inode, &shown(&real, context.redirection), HostInode::of(&directory));
         }
     }
 

@@ -33,7 +33,7 @@ impl Node {
     }
 
     fn at(&self, now: Nanoseconds) -> DiskContext<'_> {
-        DiskContext { now, tasks: &self.tasks, inodes: &self.inodes, namespaces: None }
+        DiskContext { now, tasks: &self.tasks, inodes: &self.inodes, redirection: None }
     }
 
     fn truncate(&self, disk: &mut Disk) {

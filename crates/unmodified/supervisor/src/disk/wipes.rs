@@ -9,7 +9,7 @@ use std::time::UNIX_EPOCH;
 use rustix::fs::OFlags;
 use splitbrain_container::FOLDER_OF_NODES;
 use splitbrain_disk::HostInode;
-use splitbrain_files::{Actor, SurvivorRead, entries_below};
+use splitbrain_files::{Actor, SurvivorRead, files_below};
 use splitbrain_os::file_content::FileContent;
 use splitbrain_os::platform::platform;
 
@@ -80,9 +80,7 @@ impl Supervisor {
         if !self.needs_wipe_checks(tid) || !is_in_data(to) || is_in_data(from) {
             return;
         }
-        let Ok(root) = from.symlink_metadata() else { return };
-        let below = root.is_dir().then(|| entries_below(from, usize::MAX));
-        let mut moved: Vec<_> = below.into_iter().flatten().chain([(from.to_owned(), root)]).collect();
+        let mut moved: Vec<_> = files_below(from).collect();
         // The order of a listing depends on the host.
         moved.sort_by(|(one, _), (other, _)| one.cmp(other));
         for (path, entry) in moved {
@@ -122,7 +120,7 @@ impl Supervisor {
         if self.is_in_image && !real.starts_with(FOLDER_OF_NODES) {
             return None;
         }
-        let name = shown(&real, self.namespaces.as_ref());
+        let name = shown(&real, self.redirection.as_ref());
         // A command of the script may have moved an archive into the data directory.
         (!self.is_in_data_directory(&real)).then_some(name)
     }

@@ -9,8 +9,8 @@
 
 use std::fs::Metadata;
 use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 
-use rustix::fs::{Timespec, Timestamps};
 use splitbrain_disk::HostInode;
 
 use crate::machine::inodes::{FileTimes, Record};
@@ -26,17 +26,22 @@ impl Supervisor {
     /// Returns the times of a file for a program that asks.
     pub fn read_file_times(&mut self, file: &Metadata) -> FileTimes {
         self.inodes.record(HostInode::of(file)).was_read = true;
-        let times = file_times(self, file);
-        if file.is_file() && self.inodes.record(HostInode::of(file)).times.is_none() {
-            let last_access = Timespec { tv_sec: file.atime(), tv_nsec: file.atime_nsec() };
-            let last_modification = Timespec { tv_sec: file.mtime(), tv_nsec: file.mtime_nsec() };
-            self.inodes.hidden_times.insert(times.modify, Timestamps { last_access, last_modification });
+        file_times(self, file)
+    }
+
+    /// Gives the node's copy of a file the number, the times and the mount of the original.
+    pub fn note_copied(&mut self, original: &Metadata, copy: &Metadata, path: &Path) {
+        let name = || path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let number = Some(self.inodes.number_of(original, name));
+        let times = Some(file_times(self, original));
+        let mount = Some(self.inodes.mount_of(HostInode::of(original)));
+        if let Some(disk) = &mut self.disk {
+            disk.note_created(HostInode::of(copy));
         }
-        times
+        *self.inodes.changed_record(HostInode::of(copy)) = Record { number, times, mount, ..Record::default() };
     }
 
     pub fn note_created(&mut self, key: HostInode) {
-        self.host_entries.note_created(key);
         if let Some(disk) = &mut self.disk {
             disk.note_created(key);
         }

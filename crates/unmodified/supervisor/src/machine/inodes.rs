@@ -6,7 +6,6 @@ use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
 use nix::libc;
-use rustix::fs::Timestamps;
 use splitbrain_core::base::{Draw, NodeName};
 use splitbrain_disk::HostInode;
 
@@ -68,8 +67,6 @@ pub struct Inodes {
     /// How many files have got their number from each name, by the hash of that.
     namesakes: BTreeMap<u64, u64>,
     pub(super) last_created: u64,
-    /// For each date that stands for the real times of files, those of the file that has shown it last.
-    pub hidden_times: BTreeMap<i64, Timestamps>,
     journal: Option<Journal>,
     /// What has changed in this step.
     changed: BTreeSet<HostInode>,
@@ -86,7 +83,6 @@ impl Inodes {
             mounts: Mounts::of_this_process(),
             records: BTreeMap::new(),
             namesakes: BTreeMap::new(),
-            hidden_times: BTreeMap::new(),
             last_created: (range + 1) << 29,
             journal: None,
             changed: BTreeSet::new(),
@@ -94,10 +90,9 @@ impl Inodes {
         }
     }
 
-    /// Shares file times with the other nodes. Returns `false` if the journal is out of reach, as in a sandbox.
-    pub fn open_journal(&mut self, path: &Path) -> bool {
+    /// Shares file times with the other nodes, unless the journal is out of reach, as in a sandbox.
+    pub fn open_journal(&mut self, path: &Path) {
         self.journal = Journal::open(path);
-        self.journal.is_some()
     }
 
     /// Returns the virtual number of a file. At first sight it is derived from `name`, so that it does not
@@ -172,6 +167,12 @@ impl Inodes {
         self.record(HostInode::of(file)).mount = Some(mount);
     }
 
+    /// Notes the new top directory of an emulated mount.
+    pub fn note_mount_point(&mut self, directory: &Metadata, mount: &'static Mount) {
+        self.forget(directory);
+        self.assign_to_mount(directory, mount);
+    }
+
     /// Notes in which directory a file was created.
     pub fn inherit_mount(&mut self, file: &Metadata, directory: Option<&Metadata>) {
         let mount = directory.and_then(|directory| self.record(HostInode::of(directory)).mount);
@@ -222,7 +223,8 @@ impl Inodes {
                     record.first_server_write = None;
                 }
                 record.is_deleted = entry.is_deleted != 0;
-                record.number = (entry.number != 0).then_some(entry.number).or(record.number);
+                let named = record.number.filter(|number| *number >= FIRST_NAMED_NUMBER);
+                record.number = (entry.number != 0).then_some(entry.number).or(named);
             }
         }
         self.records.entry(key).or_default()

@@ -5,7 +5,6 @@
 //! | `limits.rs` | resource limits |
 //! | `mounts.rs` | the mount table, device numbers and `statfs` |
 //! | `inodes.rs`, `file_times.rs`, `journal.rs` | inode numbers and file times |
-//! | `host_entries/` | the host's entries in the private directories and in the copy of the project |
 //! | `sparse_files.rs` | the space that a file takes |
 //! | `file_locks.rs` | who holds which lock: `/proc/locks`, and deadlocks |
 //! | `ipc_ids.rs`, `ipc_table.rs` | the ids of System V objects, and `/proc/sysvipc` |
@@ -15,12 +14,11 @@
 //! | `system_files.rs`, `process_files.rs` | the virtual files in `/proc`, `/sys`, `/dev` and `/etc` |
 //! | `virtual_files.rs`, `substitutes.rs` | the anonymous files that stand in for open virtual files |
 //!
-//! Deliberately missing: a virtual CPU model, and copies of the host's other files.
+//! Deliberately missing: a virtual CPU model.
 
 pub mod credentials;
 pub mod file_locks;
 mod file_times;
-pub mod host_entries;
 pub mod inodes;
 pub mod ipc_ids;
 pub mod ipc_table;

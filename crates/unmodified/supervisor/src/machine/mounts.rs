@@ -42,9 +42,9 @@ const SYS: Mount = pseudo(3, 1, "/sys", "sysfs", libc::SYSFS_MAGIC);
 const CGROUP: Mount = pseudo(4, 3, "/sys/fs/cgroup", "cgroup2", libc::CGROUP2_SUPER_MAGIC);
 const DEV: Mount = pseudo(5, 1, "/dev", "devtmpfs", libc::TMPFS_MAGIC);
 const TERMINALS: Mount = pseudo(6, 5, "/dev/pts", "devpts", libc::DEVPTS_SUPER_MAGIC);
-const SHARED_MEMORY: Mount = pseudo(7, 5, "/dev/shm", "tmpfs", libc::TMPFS_MAGIC);
+pub const SHARED_MEMORY: Mount = pseudo(7, 5, "/dev/shm", "tmpfs", libc::TMPFS_MAGIC);
 pub const RUN: Mount = pseudo(8, 1, "/run", "tmpfs", libc::TMPFS_MAGIC);
-const TMP: Mount = pseudo(9, 1, "/tmp", "tmpfs", libc::TMPFS_MAGIC);
+pub const TMP: Mount = pseudo(9, 1, "/tmp", "tmpfs", libc::TMPFS_MAGIC);
 const NODES: Mount = Mount { id: 10, parent: 8, path: FOLDER_OF_NODES, ..ROOT };
 /// The kernel's internal file system for pipes. It is in no table.
 const PIPES: Mount = pseudo(11, 0, "", "pipefs", 0x5049_5045);
@@ -74,9 +74,9 @@ impl Mounts {
         self.0.iter().find(|(known, _)| *known == device).map_or(&ROOT, |(_, mount)| mount)
     }
 
-    /// Returns the devices that do not appear as part of `/`.
-    pub fn special_devices(&self) -> Vec<u64> {
-        self.0.iter().map(|(device, _)| *device).filter(|device| *self.of_device(*device) != ROOT).collect()
+    /// Notes that the node has its own `/tmp` and `/dev/shm`. What it sees of the host's is part of `/`.
+    pub fn forget_covered_directories(&mut self) {
+        self.0.retain(|(_, mount)| ![&TMP, &SHARED_MEMORY].contains(mount));
     }
 
     /// Returns whether a FIFO on this device is an anonymous pipe.

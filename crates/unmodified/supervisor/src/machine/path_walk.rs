@@ -5,14 +5,16 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
+use splitbrain_container::original_of_target;
 
 use crate::machine::virtual_files::{Content, VirtualEntry, has_virtual_files, is_all_virtual};
 use crate::namespaces::path_map::PathMap;
+pub use crate::namespaces::resolved_path::ResolvedPath;
 
 /// How many symlinks Linux follows in one path.
 pub const MAX_SYMLINKS: usize = 40;
@@ -39,40 +41,28 @@ pub trait Overlay {
     fn open_directory(&self, link: &Path) -> Option<String>;
 }
 
-/// Where a path leads.
-#[derive(Clone, Debug, Default)]
-pub struct ResolvedPath {
-    /// The node's path without symlinks, as far as it exists.
+/// The directory in which a relative path begins. It is not virtual.
+#[derive(Default)]
+pub struct StartDirectory {
     pub in_node: PathBuf,
-    pub on_host: PathBuf,
-    /// The file, if it is virtual.
-    pub content: Option<Content>,
-    /// Whether it ends at an entry that the kernel provides in a virtual directory, such as `/proc/PID/fd/3`.
-    pub is_of_kernel: bool,
-    /// If it leads through virtual files, an equivalent path that begins after the last of them.
-    pub after_virtual: Option<PathBuf>,
-    /// Whether the kernel must get `after_virtual` in place of the given path.
-    pub is_translated: bool,
-    /// Whether the kernel must get `on_host`, because it lacks a mount on the way.
-    pub is_redirected: bool,
-    /// The host's symlinks on the way, by their paths on the host.
-    pub links: Vec<PathBuf>,
+    /// The directory in which the kernel would begin. That may be an original which has been unfolded since.
+    pub of_kernel: PathBuf,
 }
 
-impl ResolvedPath {
-    pub fn host_bytes(&self) -> &[u8] {
-        self.on_host.as_os_str().as_bytes()
-    }
-}
-
-/// Walks a path from the node's directory `start`, which is not virtual. Only virtual files cause errors.
-pub fn walk(overlay: &mut dyn Overlay, start: &Path, given: &[u8], last_link: LastLink) -> Result<ResolvedPath, Errno> {
-    let on_host = overlay.mounts().on_host(start);
-    let path = ResolvedPath { in_node: start.to_owned(), on_host, ..ResolvedPath::default() };
+/// Walks a path. Only virtual files cause errors.
+pub fn walk(
+    overlay: &mut dyn Overlay,
+    start: &StartDirectory,
+    given: &[u8],
+    last_link: LastLink,
+) -> Result<ResolvedPath, Errno> {
+    let on_host = overlay.mounts().on_host(&start.in_node);
+    let is_redirected = on_host != start.of_kernel;
+    let path = ResolvedPath { in_node: start.in_node.clone(), on_host, is_redirected, ..ResolvedPath::default() };
     let mut walk = PathWalk { overlay, last_link, path, rest: Vec::new(), link_count: 0, is_left_to_kernel: false };
     walk.continue_with(given);
     let mut path = walk.finish()?;
-    path.is_redirected &= path.host_bytes() != given;
+    path.is_redirected &= path.host_bytes() != start.of_kernel.join(OsStr::from_bytes(given)).as_os_str().as_bytes();
     Ok(path)
 }
 
@@ -155,11 +145,20 @@ impl PathWalk<'_> {
             self.jump_to(source.to_owned());
             return Ok(());
         }
-        // Virtual files exist even in a `chroot` that lacks their directory.
-        if !self.follows_link() || has_virtual_files(&self.path.in_node) {
+        let mounts = self.overlay.mounts();
+        if mounts.hides(&self.path.in_node) {
+            self.jump_to(mounts.own_path(&self.path.in_node).expect("only a tree hides entries"));
+            self.is_left_to_kernel = true;
             return Ok(());
         }
-        match fs::read_link(&self.path.on_host) {
+        // Virtual files exist even in a `chroot` that lacks their directory.
+        let stops_here = !self.follows_link() || has_virtual_files(&self.path.in_node);
+        if stops_here && !mounts.has_marked_links() {
+            return Ok(());
+        }
+        let entry = self.path.on_host.clone();
+        match self.read_link() {
+            _ if stops_here => {}
             Ok(_) if self.link_count == MAX_SYMLINKS && !self.path.is_translated => {
                 // The kernel fails on this path with `ELOOP` too, after the errors that take precedence.
                 self.jump_to("/proc/self/root".repeat(MAX_SYMLINKS).into());
@@ -167,7 +166,9 @@ impl PathWalk<'_> {
                 self.is_left_to_kernel = true;
             }
             Ok(target) => {
-                self.path.links.push(self.path.on_host.clone());
+                self.path.links.push(entry.clone());
+                // A relative target begins in the node's directory, and not in that of an original.
+                self.path.on_host = entry;
                 self.follow_link(target.as_os_str().as_bytes())?;
             }
             // The file exists, and is no symlink.
@@ -175,6 +176,18 @@ impl PathWalk<'_> {
             Err(_) => self.is_left_to_kernel = true,
         }
         Ok(())
+    }
+
+    /// Reads the symlink at the current position. If that stands for a file of the host, goes there, and reads that.
+    fn read_link(&mut self) -> io::Result<PathBuf> {
+        let target = fs::read_link(&self.path.on_host)?;
+        match original_of_target(&target) {
+            Some(original) if self.overlay.mounts().has_marked_links() => {
+                self.jump_to(original);
+                fs::read_link(&self.path.on_host)
+            }
+            _ => Ok(target),
+        }
     }
 
     /// Follows a link such as `/proc/PID/fd/3` only into a directory. Otherwise it is left to the kernel, because it
@@ -192,6 +205,7 @@ impl PathWalk<'_> {
         {
             self.path.in_node = self.overlay.mounts().in_node(&directory);
             self.path.on_host = directory;
+            self.jump_to(self.overlay.mounts().on_host(&self.path.in_node));
             return self.count_link();
         }
         self.path.on_host = real;
@@ -221,7 +235,8 @@ impl PathWalk<'_> {
     fn continue_with(&mut self, text: &[u8]) {
         if text.starts_with(b"/") {
             self.path.in_node = "/".into();
-            self.path.on_host = self.overlay.mounts().on_host(&self.path.in_node);
+            self.path.on_host = "/".into();
+            self.jump_to(self.overlay.mounts().on_host(&self.path.in_node));
             self.path.content = None;
         }
         self.rest.extend(text.rsplit(|byte| *byte == b'/').map(|name| OsStr::from_bytes(name).to_owned()));

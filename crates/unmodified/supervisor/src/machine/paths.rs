@@ -11,15 +11,13 @@ use nix::libc;
 use rustix::io::Errno;
 
 use crate::abi::{Address, NULL};
-use crate::action::errno_of;
-use crate::arch;
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
-use crate::machine::host_entries::unfolding::copy_on_write;
 pub use crate::machine::path_walk::LastLink;
 use crate::machine::path_walk::ResolvedPath;
 use crate::machine::virtual_files::VirtualFile;
 use crate::namespaces::state::PathArgument;
+use crate::own_files::state::PathUse;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 
@@ -48,7 +46,6 @@ pub struct HostPath {
     /// Whether the kernel must get `for_supervisor`, because the program's path has virtual parts.
     pub is_translated: bool,
     pub last_link: LastLink,
-    /// The result of the walk, if the path has needed one.
     resolved: Option<Box<ResolvedPath>>,
 }
 
@@ -78,6 +75,11 @@ impl HostPath {
         self.resolved.as_ref().is_some_and(|resolved| resolved.is_of_kernel)
     }
 
+    /// Returns where the path leads, unless it is empty or invalid.
+    pub fn resolved(&self) -> Option<&ResolvedPath> {
+        self.resolved.as_deref()
+    }
+
     pub fn metadata(&self) -> io::Result<Metadata> {
         match self.last_link {
             LastLink::Follow => fs::metadata(&self.for_supervisor),
@@ -101,9 +103,7 @@ impl HostPath {
 }
 
 impl Supervisor {
-    /// Resolves a path argument. A null or empty one stands for the directory fd.
-    ///
-    /// With emulated namespaces, the argument is noted, and is redirected after the handler has returned.
+    /// Resolves a path argument about which a syscall only asks.
     pub fn locate(
         &mut self,
         tid: Tid,
@@ -111,54 +111,35 @@ impl Supervisor {
         arg: PathArg,
         last_link: LastLink,
     ) -> Result<PathTarget, Errno> {
-        let (dirfd, given) = self.read_path(tid, syscall, arg)?;
-        self.host_entries.note_lookup(&given, syscall.number(), last_link);
-        let mut target = self.locate_path(tid, dirfd, given, last_link)?;
-        if let PathTarget::Host(path) = &mut target {
-            self.prepare_argument(tid, syscall, arg, path);
-        }
-        Ok(target)
+        self.locate_for(PathUse::Look, tid, syscall, arg, last_link)
     }
 
-    /// Like [`Self::locate`], for a file whose content or attributes the syscall changes.
-    pub fn locate_for_writing(
+    /// Resolves a path argument, and makes its file ready for a use. A null or empty path stands for the directory fd.
+    ///
+    /// The argument is noted, and is redirected after the handler has returned.
+    pub fn locate_for(
         &mut self,
+        usage: PathUse,
         tid: Tid,
         syscall: &Registers,
         arg: PathArg,
         last_link: LastLink,
     ) -> Result<PathTarget, Errno> {
         let (dirfd, given) = self.read_path(tid, syscall, arg)?;
-        self.host_entries.note_lookup(&given, syscall.number(), last_link);
-        let mut target = self.locate_path(tid, dirfd, given, last_link)?;
-        if let PathTarget::Host(path) = &mut target {
-            if copy_if_shared(self, path).map_err(errno_of)? {
-                return self.locate(tid, syscall, arg, last_link);
-            }
-            self.prepare_argument(tid, syscall, arg, path);
+        if given.is_empty() && arg.dirfd.is_some() && [PathUse::Modify, PathUse::Link].contains(&usage) {
+            self.prepare_use_of_fd(tid, dirfd, usage)?;
+        }
+        let resolved = self.resolve_for(usage, tid, dirfd, &given, last_link)?;
+        let target = self.target_of(tid, dirfd, given, last_link, resolved);
+        if let PathTarget::Host(HostPath { given, resolved: Some(resolved), .. }) = &target
+            && self.has_emulated_mounts(tid)
+        {
+            let redirection = self.redirection_mut();
+            let mut resolved = ResolvedPath::clone(resolved);
+            redirection.followed_links = std::mem::take(&mut resolved.links);
+            redirection.path_arguments.push(PathArgument { index: arg.path, given: given.clone(), resolved });
         }
         Ok(target)
-    }
-
-    /// Hides the links to the host's entries from a syscall, and notes its argument for redirection.
-    fn prepare_argument(&mut self, tid: Tid, syscall: &Registers, arg: PathArg, path: &mut HostPath) {
-        let dirfd = arg.dirfd_in(syscall);
-        if path.last_link == LastLink::Keep {
-            look_through_host_link(self, tid, dirfd, syscall.number(), path);
-        }
-        if path.given == b".."
-            && let Some(parent) = self.host_entries.parent_of_link_to(fd_link(tid, dirfd).as_ref())
-        {
-            // `find` and `rm -r` leave a deep tree through `..`, and check that they are back where they came from.
-            translate(self, tid, path, self.path_in_node(parent));
-        }
-        if self.has_emulated_mounts(tid)
-            && let Some(namespaces) = &mut self.namespaces
-            && let Some(mut resolved) = path.resolved.as_deref().cloned()
-        {
-            namespaces.followed_links = std::mem::take(&mut resolved.links);
-            namespaces.path_arguments.push(PathArgument { index: arg.path, given: path.given.clone(), resolved });
-        }
     }
 
     /// Returns the directory fd and the text of a path argument.
@@ -181,13 +162,24 @@ impl Supervisor {
         given: Vec<u8>,
         last_link: LastLink,
     ) -> Result<PathTarget, Errno> {
-        if given.is_empty() {
-            return Ok(PathTarget::Host(HostPath::of_fd(tid, dirfd)));
-        }
         let resolved = self.resolve_path(tid, dirfd, &given, last_link)?;
+        Ok(self.target_of(tid, dirfd, given, last_link, resolved))
+    }
+
+    fn target_of(
+        &self,
+        tid: Tid,
+        dirfd: Fd,
+        given: Vec<u8>,
+        last_link: LastLink,
+        resolved: Option<ResolvedPath>,
+    ) -> PathTarget {
+        if given.is_empty() {
+            return PathTarget::Host(HostPath::of_fd(tid, dirfd));
+        }
         let for_supervisor = match resolved {
             Some(ResolvedPath { content: Some(content), in_node, .. }) => {
-                return Ok(PathTarget::Virtual(VirtualFile { path: in_node.to_string_lossy().into_owned(), content }));
+                return PathTarget::Virtual(VirtualFile { path: in_node.to_string_lossy().into_owned(), content });
             }
             Some(ref path) if path.is_redirected && self.has_emulated_mounts(tid) => path.on_host.clone(),
             Some(ResolvedPath { after_virtual: Some(ref path), .. }) => path.clone(),
@@ -195,7 +187,7 @@ impl Supervisor {
         };
         let is_translated = resolved.as_ref().is_some_and(|path| path.is_translated);
         let resolved = resolved.map(Box::new);
-        Ok(PathTarget::Host(HostPath { given, for_supervisor, is_translated, last_link, resolved }))
+        PathTarget::Host(HostPath { given, for_supervisor, is_translated, last_link, resolved })
     }
 
     /// Returns the registers with which the kernel reaches a path.
@@ -246,46 +238,4 @@ fn anchored(supervisor: &Supervisor, tid: Tid, dirfd: Fd, given: &[u8]) -> PathB
         false => fd_link(tid, dirfd) + "/",
     };
     OsString::from_vec([prefix.as_bytes(), given].concat()).into()
-}
-
-/// Gives the node its own copy of a file that it reaches through an unfolded tree. Returns whether it has made one.
-fn copy_if_shared(supervisor: &mut Supervisor, path: &HostPath) -> io::Result<bool> {
-    for link in path.resolved.iter().flat_map(|resolved| &resolved.links) {
-        if copy_on_write(supervisor, link, LastLink::Keep)? {
-            return Ok(true);
-        }
-    }
-    // The walk may have kept the last link, or may have left the path to the kernel.
-    copy_on_write(supervisor, &path.for_supervisor, path.last_link)
-}
-
-/// Lets a lookup that does not follow links reach the host's entry, if it ends at the link that stands for that.
-fn look_through_host_link(supervisor: &mut Supervisor, tid: Tid, dirfd: Fd, syscall: i64, path: &mut HostPath) {
-    // A second name for the link serves as one for the original, which is on another mount.
-    if path.given.is_empty() || [arch::SYS_link, libc::SYS_linkat].contains(&syscall) {
-        return;
-    }
-    let name_length = path.given.iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
-    let name = &path.given[..name_length];
-    let has_slash = name_length < path.given.len();
-    let link = match has_slash.then(|| supervisor.locate_path(tid, dirfd, name.to_vec(), LastLink::Keep)) {
-        None => path.for_supervisor.clone(),
-        Some(Ok(PathTarget::Host(link))) => link.for_supervisor,
-        Some(_) => return,
-    };
-    let Some(entry) = supervisor.host_entry_at(&link) else { return };
-    if ![arch::SYS_readlink, libc::SYS_readlinkat].contains(&syscall) {
-        supervisor.host_entries.note_inspection(name, &link, &entry);
-    }
-    // With a slash at the end, the kernel follows the link itself.
-    if !has_slash {
-        translate(supervisor, tid, path, entry.in_node);
-    }
-}
-
-/// Lets a path lead to an absolute path of the node.
-fn translate(supervisor: &mut Supervisor, tid: Tid, path: &mut HostPath, in_node: PathBuf) {
-    path.resolved = supervisor.resolve_mounts(tid, in_node.as_os_str().as_bytes(), LastLink::Keep).map(Box::new);
-    path.for_supervisor = path.resolved.as_ref().map_or(in_node, |resolved| resolved.on_host.clone());
-    path.is_translated = true;
 }

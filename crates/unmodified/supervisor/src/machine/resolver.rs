@@ -14,7 +14,7 @@ use rustix::io::Errno;
 
 use crate::descriptors::{FileKind, fd_link};
 use crate::ids::{Fd, Tid};
-use crate::machine::path_walk::{LastLink, Overlay, ResolvedPath, host_path_behind, walk};
+use crate::machine::path_walk::{LastLink, Overlay, ResolvedPath, StartDirectory, host_path_behind, walk};
 use crate::machine::process_files::process_entry;
 use crate::machine::system_files::system_entry;
 use crate::machine::virtual_files::{Content, VirtualEntry, is_all_virtual, may_be_virtual};
@@ -22,7 +22,7 @@ use crate::namespaces::path_map::{NO_MOUNTS, PathMap};
 use crate::state::Supervisor;
 
 impl Supervisor {
-    /// Resolves a path of a thread. Returns `None` if it is left to the kernel as it is.
+    /// Resolves a path of a thread. Returns `None` if it is invalid, or begins in a directory without a path.
     pub fn resolve_path(
         &mut self,
         tid: Tid,
@@ -40,18 +40,25 @@ impl Supervisor {
         }
         let chroot = self.changed_root(tid).map(PathMap::of_chroot);
         let mut overlay = ThreadOverlay { supervisor: self, tid, chroot };
-        let start = if is_absolute { Some(PathBuf::new()) } else { overlay.path_of(dirfd) };
+        let start = if is_absolute { Some(StartDirectory::default()) } else { overlay.start_at(dirfd) };
         let Some(start) = start else { return Ok(None) };
-        if overlay.mounts().is_empty() && is_plain(&start.join(OsStr::from_bytes(given)), last_link) {
-            return Ok(None);
+        let on_host = start.of_kernel.join(OsStr::from_bytes(given));
+        let in_node: PathBuf = on_host.components().collect();
+        let mounts = overlay.mounts();
+        // A marked link at the end is never kept.
+        let followed = if mounts.has_marked_links() { LastLink::Follow } else { last_link };
+        let is_in_place = start.in_node == start.of_kernel && mounts.is_in_place(&in_node);
+        if is_in_place && is_plain(&on_host, followed) {
+            return Ok(Some(ResolvedPath { in_node, on_host, ..ResolvedPath::default() }));
         }
         walk(&mut overlay, &start, given, last_link).map(Some)
     }
 
     /// Resolves a path of the node, which may be relative to the master's working directory, through the emulated mounts.
     pub fn resolve_own_path(&self, path: &Path, last_link: LastLink) -> Option<ResolvedPath> {
-        let mounts = &self.namespaces.as_ref()?.paths;
-        let start = mounts.in_node(&std::env::current_dir().unwrap_or_default());
+        let mounts = &self.redirection.as_ref()?.paths;
+        let of_kernel = std::env::current_dir().unwrap_or_default();
+        let start = StartDirectory { in_node: mounts.in_node(&of_kernel), of_kernel };
         walk(&mut SupervisorOverlay(mounts), &start, path.as_os_str().as_bytes(), last_link).ok()
     }
 
@@ -97,19 +104,19 @@ struct ThreadOverlay<'a> {
 }
 
 impl ThreadOverlay<'_> {
-    /// Returns the node's path of a directory fd or of the working directory.
-    fn path_of(&self, dirfd: Fd) -> Option<PathBuf> {
-        let on_host = host_path_behind(fd_link(self.tid, dirfd).as_ref())?;
-        match &self.supervisor.tasks.process_of(self.tid).entered_directory {
-            Some(entered) if self.mounts().on_host(entered) == on_host => Some(entered.clone()),
-            _ => Some(self.mounts().in_node(&on_host)),
-        }
+    /// Returns where a path begins that is relative to a directory fd or to the working directory.
+    fn start_at(&self, dirfd: Fd) -> Option<StartDirectory> {
+        let of_kernel = host_path_behind(fd_link(self.tid, dirfd).as_ref())?;
+        let in_node = self.mounts().in_node(&of_kernel);
+        let entered = self.supervisor.tasks.process_of(self.tid).entered_directory.as_ref();
+        let entered = entered.filter(|entered| **entered != in_node && self.mounts().on_host(entered) == of_kernel);
+        Some(StartDirectory { in_node: entered.cloned().unwrap_or(in_node), of_kernel })
     }
 }
 
 impl Overlay for ThreadOverlay<'_> {
     fn mounts(&self) -> &PathMap {
-        let emulated = self.supervisor.namespaces.as_ref().map(|namespaces| &namespaces.paths);
+        let emulated = self.supervisor.redirection.as_ref().map(|redirection| &redirection.paths);
         self.chroot.as_ref().or(emulated).unwrap_or(&NO_MOUNTS)
     }
 

@@ -48,7 +48,7 @@ pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathA
         words.splice(..0, line);
     }
     if program.on_host.is_file() {
-        supervisor.namespaces_mut().paths.prefer(&program.in_node);
+        supervisor.redirection_mut().paths.prefer(&program);
     }
     if !is_redirected {
         return Ok(());
@@ -67,9 +67,9 @@ pub fn execve(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathA
     let address = call.stage_string(supervisor, &[&padding, program.host_bytes()].concat())?;
     call.set_arg(*index, address);
     let pid = supervisor.tasks[tid].pid;
-    supervisor.namespaces_mut().executed_paths.insert(pid, name);
+    supervisor.redirection_mut().executed_paths.insert(pid, name);
     // Only a failed `execve` returns.
-    call.at_exit(move |supervisor, _| drop(supervisor.namespaces_mut().executed_paths.remove(&pid)));
+    call.at_exit(move |supervisor, _| drop(supervisor.redirection_mut().executed_paths.remove(&pid)));
     Ok(())
 }
 

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::os::unix::ffi::OsStringExt as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use nix::libc;
@@ -16,34 +15,43 @@ use crate::arch;
 use crate::arguments::Syscall;
 use crate::descriptors::fd_link;
 use crate::ids::Fd;
-use crate::machine::mounts::PRIVATE;
+use crate::machine::mounts::{Mount, PRIVATE};
 use crate::machine::path_walk::{LastLink, ResolvedPath};
 use crate::namespaces::path_map::PathMap;
 use crate::namespaces::staging::KernelCall;
-use crate::namespaces::state::{EmulatedNamespaces, PathArgument};
+use crate::namespaces::state::{EmulatedNamespaces, PathArgument, PathRedirection};
+use crate::own_files::state::PathUse;
 use crate::state::Supervisor;
 
-/// Begins to emulate the namespaces, and notes which existing files are in the private directories.
+/// Begins to emulate the namespaces.
 pub fn emulate_mounts(supervisor: &mut Supervisor, mounts: &EmulatedMounts) {
     supervisor.namespaces = Some(EmulatedNamespaces::new(mounts));
+    supervisor.redirection = Some(PathRedirection { paths: PathMap::new(&mounts.table), ..PathRedirection::default() });
     for (root, mount) in mounts.private.iter().zip(PRIVATE) {
-        let mut unvisited = vec![root.to_path_buf()];
-        while let Some(path) = unvisited.pop() {
-            let Ok(file) = path.symlink_metadata() else { continue };
-            if mounts.is_first_start || !mount.is_persistent() {
-                supervisor.inodes.forget(&file);
-            }
-            supervisor.inodes.assign_to_mount(&file, mount);
-            if file.is_dir() {
-                unvisited.extend(fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path()));
-            }
+        if let Some(root) = root {
+            assign_to_mount(supervisor, root, mount);
+        }
+    }
+}
+
+/// Notes which existing files are in the directory behind an emulated mount.
+pub fn assign_to_mount(supervisor: &mut Supervisor, root: &Path, mount: &'static Mount) {
+    let mut unvisited = vec![root.to_owned()];
+    while let Some(path) = unvisited.pop() {
+        let Ok(file) = path.symlink_metadata() else { continue };
+        if !mount.is_persistent() {
+            supervisor.inodes.forget(&file);
+        }
+        supervisor.inodes.assign_to_mount(&file, mount);
+        if file.is_dir() {
+            unvisited.extend(fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path()));
         }
     }
 }
 
 /// Replaces the paths among the arguments of a syscall.
 pub fn redirect(supervisor: &mut Supervisor, call: &mut KernelCall, paths: &[PathArgument]) -> Result<(), Errno> {
-    check_mount_points(&supervisor.namespaces_mut().paths, call.registers.number(), paths)?;
+    check_mount_points(&supervisor.redirection().paths, call.registers.number(), paths)?;
     for PathArgument { index, resolved, .. } in paths {
         if call.registers.number() == libc::SYS_chdir {
             let pid = supervisor.tasks[call.tid].pid;
@@ -71,17 +79,21 @@ fn check_mount_points(map: &PathMap, number: i64, paths: &[PathArgument]) -> Res
     {
         return Err(Errno::XDEV);
     }
-    let removes = is_rename || [arch::SYS_rmdir, libc::SYS_unlinkat].contains(&number);
-    let is_mount_point = |path: &Path| map.mount_point_of(path) == Some(path);
-    if removes && paths.iter().any(|path| is_mount_point(&path.resolved.in_node)) { Err(Errno::BUSY) } else { Ok(()) }
+    let removes = [arch::SYS_rmdir, arch::SYS_unlink, libc::SYS_unlinkat].contains(&number);
+    let is_busy = |path: &Path| map.has_mount_point_in(path) && (is_rename || removes && map.source_at(path).is_some());
+    if (is_rename || removes) && paths.iter().any(|path| is_busy(&path.resolved.in_node)) {
+        Err(Errno::BUSY)
+    } else {
+        Ok(())
+    }
 }
 
 /// Returns whether a `link` or a `rename` has to fail with `EXDEV`. The kernel reports the errors of its lookups first.
 fn crosses_mounts(map: &PathMap, old: &ResolvedPath, new: &ResolvedPath, is_link: bool) -> bool {
     let from = if is_link { Some(old.in_node.as_path()) } else { old.in_node.parent() };
-    let [from, to] = [from, new.in_node.parent()].map(|path| map.mount_point_of(path?));
+    let is_one_mount = from.zip(new.in_node.parent()).is_none_or(|(from, to)| map.is_one_file_system(from, to));
     // The mount of an open file, as in `/proc/self/fd/3`, is unknown.
-    if from == to || old.is_of_kernel {
+    if is_one_mount || old.is_of_kernel {
         return false;
     }
     let exists = |path: &ResolvedPath| path.on_host.symlink_metadata().is_ok();
@@ -92,11 +104,14 @@ fn crosses_mounts(map: &PathMap, old: &ResolvedPath, new: &ResolvedPath, is_link
 }
 
 pub fn getcwd(supervisor: &mut Supervisor, call: &mut KernelCall, buffer: Iovec) -> Result<(), Errno> {
-    let is_removed = !fs::metadata(fd_link(call.tid, Fd::CWD)).is_ok_and(|directory| directory.nlink() > 0);
-    let path = match supervisor.resolve_mounts(call.tid, b".", LastLink::Keep) {
-        Some(path) if !is_removed => [path.in_node.into_os_string().into_vec(), vec![0]].concat(),
-        _ => return Ok(()),
-    };
+    let Some(directory) = supervisor.resolve_mounts(call.tid, b".", LastLink::Keep) else { return Ok(()) };
+    if fs::read_link(fd_link(call.tid, Fd::CWD)).is_ok_and(|real| real == directory.in_node) {
+        return Ok(());
+    }
+    if !directory.on_host.exists() {
+        return Err(Errno::NOENT);
+    }
+    let path = [directory.in_node.into_os_string().into_vec(), vec![0]].concat();
     if path.len() as u64 > buffer.iov_len {
         return Err(Errno::RANGE);
     }
@@ -109,7 +124,10 @@ pub fn inotify_add_watch(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, pa
     let tid = call.tid;
     let last_link = if mask & libc::IN_DONT_FOLLOW == 0 { LastLink::Follow } else { LastLink::Keep };
     let given = supervisor.memory(tid).read_string(path, libc::PATH_MAX as usize)?;
-    match supervisor.resolve_mounts(tid, &given, last_link).filter(|path| path.is_redirected) {
+    if !supervisor.has_emulated_mounts(tid) {
+        return Ok(PassThrough);
+    }
+    match supervisor.resolve_for(PathUse::Watch, tid, Fd::CWD, &given, last_link)?.filter(|path| path.is_redirected) {
         Some(path) if path.host_bytes().len() >= libc::PATH_MAX as usize => Err(Errno::NAMETOOLONG),
         Some(path) => {
             let args = [fd.to_arg(), supervisor.scratch_string(tid, path.host_bytes()), mask.into()];

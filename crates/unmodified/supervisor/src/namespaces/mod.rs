@@ -1,4 +1,5 @@
-//! Stands in for the mount, user and IPC namespaces of a node, on a host that refuses them.
+//! Stands in for the mounts of a node's own files on every host, and for its mount, user and IPC namespaces on a host
+//! that refuses them.
 //!
 //! This is a layer between the syscall handlers and the kernel. A handler decides as it would on any host, and then
 //! the arguments that the kernel gets, and the results that it returns, are translated. The extra ptrace stops do not
@@ -8,7 +9,7 @@
 //! |---|---|
 //! | `hooks.rs` | what the rest of the supervisor calls |
 //! | `state.rs` | what is remembered |
-//! | `path_map.rs` | translates paths, as bind mounts would |
+//! | `path_map.rs`, `resolved_path.rs` | translate paths, as bind mounts would |
 //! | `files.rs`, `exec.rs`, `sockets.rs` | the syscalls that take or return a path |
 //! | `user.rs` | the ids of the user that the script has named |
 //! | `ipc.rs`, `ipc_keys.rs` | the keys of System V objects, and the names of POSIX message queues |
@@ -25,6 +26,7 @@ mod hooks;
 pub mod ipc;
 mod ipc_keys;
 pub mod path_map;
+pub mod resolved_path;
 mod sockets;
 pub mod staging;
 pub mod state;

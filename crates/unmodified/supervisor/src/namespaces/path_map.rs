@@ -1,34 +1,75 @@
 //! Translates between the paths of a node and those of the host, as the kernel would with bind mounts.
 //!
-//! It only replaces prefixes. `machine/path_walk.rs` deals with symlinks and `..`.
+//! It replaces prefixes, and looks through marked links. `machine/path_walk.rs` deals with other symlinks and `..`.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::{PROJECT_FOLDER, RawPath};
+use splitbrain_container::{RawPath, TreeKind, original_of_link};
 
-/// The map of a node whose mounts are real.
-pub static NO_MOUNTS: PathMap = PathMap { to_host: Prefixes::new(), to_node: Prefixes::new() };
+use crate::namespaces::resolved_path::ResolvedPath;
 
-/// Replacements for the beginnings of paths. The longest match applies.
-type Prefixes = BTreeMap<OsString, PathBuf>;
+/// The map of a node whose paths are those of the kernel.
+pub static NO_MOUNTS: PathMap = PathMap { mounts: BTreeMap::new(), to_node: BTreeMap::new(), has_marked_links: false };
 
-/// The mounts of a node.
+/// The mounts of a node. Of several that contain a path, the innermost applies.
+#[derive(Default)]
 pub struct PathMap {
-    to_host: Prefixes,
-    to_node: Prefixes,
+    mounts: BTreeMap<OsString, PathMount>,
+    /// The node's path for each beginning of a path that the kernel may report.
+    to_node: BTreeMap<OsString, PathBuf>,
+    has_marked_links: bool,
+}
+
+/// What a node finds at a mount point.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PathMount {
+    /// The directory that appears there.
+    pub source: PathBuf,
+    pub role: MountRole,
+}
+
+/// Who else sees the changes in a mount.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MountRole {
+    /// The source belongs to the node or to the run.
+    Private,
+    /// Likewise, and files can move between it and the own trees.
+    Stored,
+    /// The source is the host's, and the node may change it.
+    Shared,
+    /// An own tree. The source is the host's until it is unfolded, and from then on the storage.
+    Tree { storage: PathBuf, kind: TreeKind },
+}
+
+/// Files can be renamed and linked only within one of these.
+#[derive(PartialEq, Eq)]
+enum FileSystem<'a> {
+    ReadOnly,
+    Shared,
+    Storage,
+    MountedAt(&'a Path),
+}
+
+impl PathMount {
+    /// Returns a mount that needs no translation.
+    pub fn in_place(point: &Path, role: MountRole) -> Self {
+        Self { source: point.to_owned(), role }
+    }
+
+    /// Returns the directory that takes the node's changes.
+    fn own_directory(&self) -> &Path {
+        if let MountRole::Tree { storage, .. } = &self.role { storage } else { &self.source }
+    }
 }
 
 impl PathMap {
+    /// Returns the map with these private directories, each after its mount point.
     pub fn new(table: &[(RawPath, RawPath)]) -> Self {
-        let mut map = Self { to_host: Prefixes::new(), to_node: Prefixes::new() };
+        let mut map = Self::default();
         for (point, source) in table {
-            map.to_host.insert(point.as_os_str().to_owned(), source.to_path_buf());
-            // The project usually has its own path too, which counts until a process enters it by the other.
-            if **point != *Path::new(PROJECT_FOLDER) || map.on_host(&map.in_node(source)) != **source {
-                map.to_node.insert(source.as_os_str().to_owned(), point.to_path_buf());
-            }
+            map.add(point, PathMount { source: source.to_path_buf(), role: MountRole::Private });
         }
         map
     }
@@ -38,61 +79,202 @@ impl PathMap {
         Self::new(&[("/".into(), root.into())])
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.to_host.is_empty()
-    }
-
-    /// Translates an absolute path of the node that has no symlink and no `..`.
-    pub fn on_host(&self, path: &Path) -> PathBuf {
-        replace_prefix(&self.to_host, path)
-    }
-
-    /// Translates a path that the kernel has reported.
-    pub fn in_node(&self, path: &Path) -> PathBuf {
-        replace_prefix(&self.to_node, path)
-    }
-
-    /// Lets [`PathMap::in_node`] choose this path for a file that the node has under several.
-    pub fn prefer(&mut self, path: &Path) {
-        let on_host = self.on_host(path);
-        if self.in_node(&on_host) != path {
-            self.to_node.insert(on_host.into(), path.to_owned());
+    pub fn add(&mut self, point: &Path, mount: PathMount) {
+        self.has_marked_links |= matches!(mount.role, MountRole::Tree { .. });
+        let directory = mount.own_directory().as_os_str().to_owned();
+        if directory != point.as_os_str() {
+            self.to_node.insert(directory, point.to_owned());
         }
+        self.mounts.insert(point.as_os_str().to_owned(), mount);
     }
 
-    /// Returns the mount point at or above a path of the node.
-    pub fn mount_point_of<'a>(&self, path: &'a Path) -> Option<&'a Path> {
-        path.ancestors().find(|ancestor| self.to_host.contains_key(ancestor.as_os_str()))
+    /// Gives a directory a second path. The first still counts until a process enters it by the second.
+    pub fn add_alias(&mut self, alias: &Path, directory: &Path) {
+        let mut inner = vec![(alias.to_owned(), PathMount::in_place(directory, MountRole::Shared))];
+        for (point, mount) in &self.mounts {
+            if let Ok(below) = Path::new(point).strip_prefix(directory) {
+                inner.push((appended(alias, below), mount.clone()));
+            }
+        }
+        self.mounts.extend(inner.into_iter().map(|(point, mount)| (point.into_os_string(), mount)));
+    }
+
+    /// Returns whether marked links stand for their originals.
+    pub fn has_marked_links(&self) -> bool {
+        self.has_marked_links
+    }
+
+    /// Returns the mount at or above a path of the node, after its mount point.
+    pub fn mount_of<'a>(&self, path: &'a Path) -> Option<(&'a Path, &PathMount)> {
+        path.ancestors().find_map(|ancestor| Some((ancestor, self.mounts.get(ancestor.as_os_str())?)))
     }
 
     /// Returns the directory of the host that is mounted at a path of the node.
     pub fn source_at(&self, point: &Path) -> Option<&Path> {
-        self.to_host.get(point.as_os_str()).map(PathBuf::as_path)
+        self.mounts.get(point.as_os_str()).map(|mount| mount.source.as_path())
+    }
+
+    /// Translates an absolute path of the node that has no symlink and no `..`.
+    pub fn on_host(&self, path: &Path) -> PathBuf {
+        let Some((point, mount)) = self.mount_of(path) else { return path.to_owned() };
+        let mut names = below(path, point).iter();
+        let mut on_host = mount.source.clone();
+        let may_have_links = self.has_marked_links && mount.source == mount.own_directory();
+        while may_have_links && let Some(name) = names.next() {
+            on_host.push(name);
+            if let Some(original) = original_of_link(&on_host) {
+                on_host = original;
+                break;
+            }
+        }
+        on_host.extend(names);
+        on_host
+    }
+
+    /// Returns where the file at such a path is once the node may change it. Returns `None` if it never may.
+    pub fn own_path(&self, path: &Path) -> Option<PathBuf> {
+        let (point, mount) = self.mount_of(path)?;
+        Some(appended(mount.own_directory(), below(path, point)))
+    }
+
+    /// Returns whether the mounts leave a path of the node as it is. Marked links may still be on the way.
+    pub fn is_in_place(&self, path: &Path) -> bool {
+        self.mount_of(path).is_none_or(|(point, mount)| {
+            let may_hide = matches!(mount.role, MountRole::Tree { kind: TreeKind::Tmp | TreeKind::Memory, .. });
+            mount.source == point && !may_hide
+        })
+    }
+
+    /// Returns whether the node must not see an entry of the host in a directory that is not unfolded yet.
+    pub fn hides(&self, path: &Path) -> bool {
+        let Some(mount) = path.parent().and_then(|parent| self.mounts.get(parent.as_os_str())) else { return false };
+        match &mount.role {
+            MountRole::Tree { storage, kind } if *kind != TreeKind::User && *storage != mount.source => {
+                path.symlink_metadata().is_ok_and(|file| kind.hides(path, file.file_type()))
+            }
+            _ => false,
+        }
+    }
+
+    /// Translates a path that the kernel has reported.
+    pub fn in_node(&self, path: &Path) -> PathBuf {
+        // This drops a slash or a dot at the end.
+        let known = path
+            .components()
+            .as_path()
+            .ancestors()
+            .find_map(|above| Some((above, self.to_node.get(above.as_os_str())?)));
+        known.map_or_else(|| path.to_owned(), |(above, in_node)| appended(in_node, below(path, above)))
+    }
+
+    /// Lets [`PathMap::in_node`] choose this path for a file that the node has under several.
+    pub fn prefer(&mut self, path: &ResolvedPath) {
+        if !path.is_of_kernel && self.in_node(&path.on_host) != path.in_node {
+            self.to_node.insert(path.on_host.components().collect::<PathBuf>().into(), path.in_node.clone());
+        }
+    }
+
+    /// Does the same, but only for a mount point. That spares an unfolding.
+    pub fn prefer_mount(&mut self, path: &ResolvedPath) {
+        if self.source_at(&path.in_node).is_some() {
+            self.prefer(path);
+        }
+    }
+
+    /// Notes that a directory of the node is now its own. Processes may still have its `original` open.
+    pub fn note_unfolded(&mut self, path: &Path, original: Option<&PathBuf>) {
+        if let Some(original) = original {
+            self.to_node.insert(original.into(), path.to_owned());
+        }
+        let Some(PathMount { role: role @ MountRole::Tree { storage, .. }, .. }) =
+            &self.mounts.get(path.as_os_str()).cloned()
+        else {
+            return;
+        };
+        self.to_node.insert(storage.into(), path.to_owned());
+        // The tree may have an alias.
+        for mount in self.mounts.values_mut().filter(|mount| mount.role == *role) {
+            mount.source.clone_from(storage);
+        }
+    }
+
+    /// Lets the open originals at or below a renamed directory follow it.
+    pub fn note_renamed(&mut self, from: &Path, to: &Path, is_exchange: bool) {
+        for in_node in self.to_node.values_mut() {
+            if let Ok(rest) = in_node.strip_prefix(from) {
+                *in_node = appended(to, rest);
+            } else if is_exchange && let Ok(rest) = in_node.strip_prefix(to) {
+                *in_node = appended(from, rest);
+            }
+        }
+    }
+
+    /// Returns whether a file can be renamed or linked from one path of the node to another.
+    pub fn is_one_file_system(&self, one: &Path, other: &Path) -> bool {
+        self.file_system_of(one) == self.file_system_of(other)
+    }
+
+    fn file_system_of<'a>(&self, path: &'a Path) -> FileSystem<'a> {
+        let Some((point, mount)) = self.mount_of(path) else { return FileSystem::ReadOnly };
+        match mount.role {
+            MountRole::Shared => FileSystem::Shared,
+            MountRole::Private | MountRole::Tree { kind: TreeKind::Memory, .. } => FileSystem::MountedAt(point),
+            MountRole::Stored | MountRole::Tree { .. } => FileSystem::Storage,
+        }
+    }
+
+    /// Returns whether there is a mount point at or below a path. One in a shared directory of the host does not count.
+    pub fn has_mount_point_in(&self, path: &Path) -> bool {
+        let is_shared = |path: &Path| self.file_system_of(path) == FileSystem::Shared;
+        if is_shared(path) && path.parent().is_some_and(is_shared) {
+            return false;
+        }
+        self.mounts.keys().any(|point| Path::new(point).starts_with(path))
     }
 }
 
-fn replace_prefix(prefixes: &Prefixes, path: &Path) -> PathBuf {
-    for ancestor in path.ancestors() {
-        if let Some(replacement) = prefixes.get(ancestor.as_os_str()) {
-            let mut replaced = replacement.clone();
-            replaced.extend(path.strip_prefix(ancestor).expect("it is an ancestor"));
-            return replaced;
-        }
-    }
-    path.to_owned()
+fn below<'a>(path: &'a Path, ancestor: &Path) -> &'a Path {
+    path.strip_prefix(ancestor).expect("it is an ancestor")
+}
+
+/// Unlike `join`, this adds no slash for an empty path.
+fn appended(directory: &Path, rest: &Path) -> PathBuf {
+    directory.iter().chain(rest).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn with_project() -> PathMap {
+        let mut map = PathMap::default();
+        let role = MountRole::Tree { storage: "/storage/1".into(), kind: TreeKind::User };
+        map.add("/work".as_ref(), PathMount::in_place("/work".as_ref(), role));
+        map.add("/work/out".as_ref(), PathMount::in_place("/work/out".as_ref(), MountRole::Shared));
+        map.add_alias("/run/project".as_ref(), "/work".as_ref());
+        map
+    }
+
     #[test]
-    fn a_directory_with_two_paths_has_the_one_by_which_it_was_entered() {
-        let table = [("/tmp", "/work/private"), (PROJECT_FOLDER, "/work")];
-        let mut map = PathMap::new(&table.map(|(point, source)| (point.into(), source.into())));
-        let shown = |map: &PathMap| ["/work/a", "/work/private", "/workers"].map(|path| map.in_node(path.as_ref()));
-        assert_eq!(shown(&map), ["/work/a", "/tmp", "/workers"].map(PathBuf::from));
-        map.prefer(PROJECT_FOLDER.as_ref());
-        assert_eq!(shown(&map), ["/run/splitbrain/project/a", "/tmp", "/workers"].map(PathBuf::from));
+    fn a_tree_and_its_alias_lead_to_the_storage_once_it_is_unfolded() {
+        let mut map = with_project();
+        let places =
+            |map: &PathMap| ["/work/a", "/run/project/a", "/run/project/out/a"].map(|it| map.on_host(it.as_ref()));
+        assert_eq!(places(&map), ["/work/a", "/work/a", "/work/out/a"].map(PathBuf::from));
+        map.note_unfolded("/work".as_ref(), None);
+        assert_eq!(places(&map), ["/storage/1/a", "/storage/1/a", "/work/out/a"].map(PathBuf::from));
+        assert_eq!(map.in_node("/storage/1/a".as_ref()), Path::new("/work/a"));
+        assert_eq!(map.own_path("/workers".as_ref()), None);
+    }
+
+    #[test]
+    fn an_open_original_follows_its_renamed_directory() {
+        let mut map = with_project();
+        map.note_unfolded("/work/a".as_ref(), Some(&"/work/a".into()));
+        map.note_renamed("/work/a".as_ref(), "/work/b".as_ref(), false);
+        assert_eq!(
+            ["/work/a/x", "/work/ab"].map(|it| map.in_node(it.as_ref())),
+            ["/work/b/x", "/work/ab"].map(PathBuf::from)
+        );
     }
 }

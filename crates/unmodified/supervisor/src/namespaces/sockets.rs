@@ -7,8 +7,10 @@ use rustix::io::Errno;
 
 use crate::abi::{Msghdr, NULL, Plain as _};
 use crate::arguments::MsgArgs;
+use crate::ids::Fd;
 use crate::machine::path_walk::{LastLink, ResolvedPath};
 use crate::namespaces::staging::KernelCall;
+use crate::own_files::state::PathUse;
 use crate::state::Supervisor;
 use crate::syscalls::unix_sockets::{AddressBuffer, FAMILY, MAX_ADDRESS_BYTES};
 
@@ -31,12 +33,17 @@ pub fn redirect_address(supervisor: &mut Supervisor, call: &mut KernelCall) -> R
     }
     // A bad address is left to the kernel.
     let given = path_in(&memory.read_bytes(address, length as usize).unwrap_or_default()).to_vec();
-    let last_link = if number == libc::SYS_bind { LastLink::Entry } else { LastLink::Follow };
-    let resolved = supervisor.resolve_mounts(call.tid, &given, last_link);
+    let resolved = if number == libc::SYS_bind {
+        let resolved = supervisor.resolve_for(PathUse::Create, call.tid, Fd::CWD, &given, LastLink::Entry);
+        let resolved = resolved.map_err(|errno| if errno == Errno::EXIST { Errno::ADDRINUSE } else { errno })?;
+        resolved.filter(|_| supervisor.has_emulated_mounts(call.tid))
+    } else {
+        supervisor.resolve_mounts(call.tid, &given, LastLink::Follow)
+    };
     let Some(resolved) = resolved.filter(|path| path.is_redirected) else { return Ok(()) };
     let mut path = short_path(supervisor, call, &resolved)?;
     // The kernel's name must tell which one the program has given.
-    let names = &supervisor.namespaces_mut().socket_names;
+    let names = &supervisor.redirection_mut().socket_names;
     while number == libc::SYS_bind
         && names.get(&path).is_some_and(|other| *other != given)
         && fits(&[&path, &b"/"[..]].concat())
@@ -53,7 +60,7 @@ pub fn redirect_address(supervisor: &mut Supervisor, call: &mut KernelCall) -> R
         call.set_arg(index + 1, msg_namelen.into());
     }
     if number == libc::SYS_bind {
-        supervisor.namespaces_mut().socket_names.insert(path, given);
+        supervisor.redirection_mut().socket_names.insert(path, given);
     }
     Ok(())
 }
@@ -75,15 +82,15 @@ fn short_path(supervisor: &Supervisor, call: &mut KernelCall, path: &ResolvedPat
 
 /// Replaces the address that a syscall reports by the one to which the program has bound the socket.
 pub fn restore_address(supervisor: &mut Supervisor, call: &mut KernelCall) {
-    if supervisor.namespaces_mut().socket_names.is_empty() {
+    if supervisor.redirection_mut().socket_names.is_empty() {
         return;
     }
     let tid = call.tid;
-    let Some(buffer) = AddressBuffer::of(supervisor, tid, &call.registers) else { return };
+    let Some(buffer) = AddressBuffer::in_arguments(supervisor.memory(tid), &call.registers) else { return };
     call.at_exit(move |supervisor, result| {
         let (0.., Ok((start, length))) = (result, buffer.read(supervisor.memory(tid))) else { return };
         // A small buffer has only the start of the address.
-        let mut names = supervisor.namespaces_mut().socket_names.range(path_in(&start).to_vec()..);
+        let mut names = supervisor.redirection_mut().socket_names.range(path_in(&start).to_vec()..);
         let found = names.find(|(real, _)| address_of(real).len() == length);
         if let Some((_, given)) = found.filter(|(real, _)| address_of(real).starts_with(&start)) {
             let shown = address_of(given);

@@ -10,8 +10,14 @@ use crate::machine::path_walk::ResolvedPath;
 use crate::namespaces::ipc_keys::IpcKeys;
 use crate::namespaces::path_map::PathMap;
 
-/// The emulated namespaces of a node.
+/// The emulated user and IPC namespaces of a node.
 pub struct EmulatedNamespaces {
+    pub ipc_keys: IpcKeys,
+}
+
+/// The emulated mounts of a node, and what it takes to hide them.
+#[derive(Default)]
+pub struct PathRedirection {
     pub paths: PathMap,
     /// The paths that the handler of the current syscall has looked up.
     pub path_arguments: Vec<PathArgument>,
@@ -21,7 +27,6 @@ pub struct EmulatedNamespaces {
     pub executed_paths: BTreeMap<Pid, Vec<u8>>,
     /// The paths to which programs have bound Unix sockets, by those that the kernel has got.
     pub socket_names: BTreeMap<Vec<u8>, Vec<u8>>,
-    pub ipc_keys: IpcKeys,
 }
 
 /// A path among the arguments of a syscall.
@@ -33,13 +38,6 @@ pub struct PathArgument {
 
 impl EmulatedNamespaces {
     pub fn new(mounts: &EmulatedMounts) -> Self {
-        Self {
-            paths: PathMap::new(&mounts.table),
-            path_arguments: Vec::new(),
-            followed_links: Vec::new(),
-            executed_paths: BTreeMap::new(),
-            socket_names: BTreeMap::new(),
-            ipc_keys: IpcKeys::new(mounts.ipc_keys.clone()),
-        }
+        Self { ipc_keys: IpcKeys::new(mounts.ipc_keys.clone()) }
     }
 }

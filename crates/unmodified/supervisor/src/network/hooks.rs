@@ -316,7 +316,7 @@ impl Supervisor {
     fn unix_row(&mut self, socket: &File) -> Option<(u64, String)> {
         let row = UnixSocketRow::of(socket, self.network())?;
         let name = listed_name(self, getsockname(socket).ok()?).map(|real| {
-            let given = self.namespaces.as_ref().and_then(|it| it.socket_names.get(real.as_bytes()));
+            let given = self.redirection.as_ref().and_then(|it| it.socket_names.get(real.as_bytes()));
             given.map_or(real, |given| String::from_utf8_lossy(given).into_owned())
         });
         let inode = self.inodes.number_of_socket(HostInode::of(&socket.metadata().ok()?));

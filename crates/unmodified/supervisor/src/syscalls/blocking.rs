@@ -15,6 +15,7 @@ use crate::arch;
 use crate::arguments::Syscall;
 use crate::descriptors::FileKind;
 use crate::ids::{Fd, Pid, Tid, VirtualPid};
+use crate::own_files::state::PathUse;
 use crate::registers::{Registers, failure};
 use crate::state::Supervisor;
 use crate::syscalls::aio::{complete_aio, take_aio_events};
@@ -45,8 +46,10 @@ pub fn sigtimedwait(
     })
 }
 
-pub fn flock(_: &mut Supervisor, call: &Syscall, _fd: Fd, operation: u64) -> Handled {
+pub fn flock(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, operation: u64) -> Handled {
     const LOCK_NB: u64 = libc::LOCK_NB as u64;
+    // A lock on an original would exclude the other nodes.
+    supervisor.prepare_use_of_fd(call.tid, fd, PathUse::Watch)?;
     let waits = (operation & LOCK_NB == 0).then_some(Errno::AGAIN);
     attempt(call.with_arg(1, operation | LOCK_NB), Channel::FileSystem, waits, None)
 }

@@ -11,7 +11,7 @@ use std::sync::LazyLock;
 use nix::libc;
 use rustix::fs::{SeekFrom, seek, tell};
 use rustix::io::Errno;
-use splitbrain_container::{EmulatedMounts, FOLDER_OF_NODES, PROJECT_FOLDER, leads_to_machine};
+use splitbrain_container::{EmulatedMounts, FOLDER_OF_NODES, PROJECT_FOLDER, original_of_link};
 use splitbrain_disk::HostInode;
 
 use crate::abi::{Address, Plain as _};
@@ -24,6 +24,7 @@ use crate::machine::inodes::Inodes;
 use crate::machine::mounts::{Mount, PRIVATE, RUN};
 use crate::machine::paths::{LastLink, PathArg, PathTarget};
 use crate::machine::virtual_files::{Content, VirtualFile, has_virtual_files};
+use crate::own_files::state::PathUse;
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -94,7 +95,7 @@ pub fn getcwd(supervisor: &mut Supervisor, call: &Syscall, buffer: Address, room
 }
 
 pub fn chdir(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
-    match supervisor.locate(call.tid, call, PathArg::FIRST, LastLink::Follow)? {
+    match supervisor.locate_for(PathUse::Hold, call.tid, call, PathArg::FIRST, LastLink::Follow)? {
         PathTarget::Virtual(VirtualFile { path, content: Content::Directory(_) }) => {
             enter(supervisor, call.tid, call, Some(path))
         }
@@ -136,8 +137,16 @@ pub fn number_working_directories(supervisor: &mut Supervisor) {
 fn list(supervisor: &mut Supervisor, tid: Tid, file: &Descriptor) -> Option<Listing> {
     match &file.kind {
         FileKind::Directory => {
-            let directory = PathBuf::from(fd_link(tid, file.fd));
-            let mut entries = list_host_directory(supervisor, &directory)?;
+            let open = PathBuf::from(fd_link(tid, file.fd));
+            let real = fs::read_link(&open).ok().filter(|_| supervisor.has_emulated_mounts(tid));
+            let in_node = real.clone().map(|real| supervisor.path_in_node(real));
+            // The node may have unfolded or removed the directory since it has opened the original.
+            let current =
+                through_mounts(supervisor, in_node.as_deref()).filter(|current| Some(current) != real.as_ref());
+            if current.as_ref().is_some_and(|current| !current.is_dir()) {
+                return Some(Rc::new([]));
+            }
+            let mut entries = list_host_directory(supervisor, &current.unwrap_or(open), in_node.as_deref())?;
             show_virtual_types(supervisor, tid, file.fd, &mut entries);
             Some(entries.into())
         }
@@ -146,25 +155,25 @@ fn list(supervisor: &mut Supervisor, tid: Tid, file: &Descriptor) -> Option<List
     }
 }
 
-fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<Vec<DirectoryEntry>> {
+fn list_host_directory(
+    supervisor: &mut Supervisor,
+    directory: &Path,
+    in_node: Option<&Path>,
+) -> Option<Vec<DirectoryEntry>> {
     let mut entries: Vec<_> = fs::read_dir(directory).ok()?.flatten().map(|entry| (entry.file_name(), entry)).collect();
     entries.retain(|(name, _)| name != BYTECODE_CACHE || !hides_cache(supervisor, &directory.join(name)));
     let own = fs::metadata(directory).ok()?;
-    if let Some((mount, path)) = private_root(supervisor, &own)
+    if let Some(mount) = private_root(supervisor, &own)
         && !supervisor.is_in_image
     {
-        entries.retain(|(_, entry)| !is_from_host(supervisor, mount, &path, entry));
-    }
-    if let Some(private) = supervisor.host_entries.unfolded_from(directory) {
-        entries.retain(|(name, _)| private.join(name).symlink_metadata().is_ok());
+        entries.retain(|(_, entry)| !is_from_host(supervisor, mount, entry));
     }
     entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
     let mut listing = vec![describe_entry(&mut supervisor.inodes, ".".into(), &own)];
-    let in_node = supervisor.namespaces.as_ref().and_then(|it| Some(it.paths.in_node(&fs::read_link(directory).ok()?)));
-    if in_node.as_deref().and_then(Path::parent) == Some(Path::new(FOLDER_OF_NODES)) {
+    if in_node.and_then(Path::parent) == Some(Path::new(FOLDER_OF_NODES)) {
         entries.retain(|(name, _)| name != EmulatedMounts::DIRECTORY);
     }
-    let parent = through_mounts(supervisor, in_node.as_deref().and_then(Path::parent)).unwrap_or(directory.join(".."));
+    let parent = through_mounts(supervisor, in_node.and_then(Path::parent)).unwrap_or(directory.join(".."));
     listing.extend(fs::metadata(parent).map(|parent| describe_entry(&mut supervisor.inodes, "..".into(), &parent)));
     for (name, entry) in entries {
         // Some runtimes list the same directories for each module that they load.
@@ -172,11 +181,10 @@ fn list_host_directory(supervisor: &mut Supervisor, directory: &Path) -> Option<
         listing.extend(match supervisor.inodes.known_number(HostInode { device: own.dev(), inode: entry.ino() }) {
             Some(number) if is_file => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
             _ => {
-                let mounted = through_mounts(supervisor, in_node.as_ref().map(|it| it.join(&name)).as_deref());
-                let file = mounted.and_then(|path| path.symlink_metadata().ok()).or_else(|| entry.metadata().ok());
-                let is_link = file.as_ref().is_some_and(Metadata::is_symlink);
-                let original = if is_link { supervisor.host_entry_at(&entry.path()) } else { None };
-                original.map(|it| it.metadata).or(file).map(|file| describe_entry(&mut supervisor.inodes, name, &file))
+                let mounted = through_mounts(supervisor, in_node.map(|it| it.join(&name)).as_deref());
+                // The original of a marked link may be gone.
+                let file = mounted.map_or_else(|| entry.metadata(), |path| path.symlink_metadata()).ok();
+                file.map(|file| describe_entry(&mut supervisor.inodes, name, &file))
             }
         });
     }
@@ -198,23 +206,23 @@ fn show_virtual_types(supervisor: &mut Supervisor, tid: Tid, directory: Fd, entr
 }
 
 fn through_mounts(supervisor: &Supervisor, in_node: Option<&Path>) -> Option<PathBuf> {
-    Some(supervisor.namespaces.as_ref()?.paths.on_host(in_node?))
+    Some(supervisor.redirection.as_ref()?.paths.on_host(in_node?))
 }
 
-/// Returns the mount and its path without symlinks, if this is the top directory of `/tmp`, `/run` or `/dev/shm`.
-fn private_root(supervisor: &Supervisor, directory: &Metadata) -> Option<(&'static Mount, PathBuf)> {
+/// Returns the mount, if this is the top directory of `/tmp`, `/run` or `/dev/shm`.
+fn private_root(supervisor: &Supervisor, directory: &Metadata) -> Option<&'static Mount> {
     let mount = Some(supervisor.inodes.mount_of(HostInode::of(directory))).filter(|mount| PRIVATE.contains(mount))?;
-    let path = fs::canonicalize(supervisor.path_on_host(mount.path.as_ref(), LastLink::Follow)).ok()?;
-    (fs::metadata(&path).ok()?.ino() == directory.ino()).then(|| (mount, supervisor.path_in_node(path)))
+    let top = fs::metadata(supervisor.path_on_host(mount.path.as_ref(), LastLink::Follow)).ok()?;
+    (top.ino() == directory.ino()).then_some(mount)
 }
 
 /// Returns whether an entry of a private directory is there only because the host has it. It can be opened,
 /// but is not listed: such entries come and go with other programs, and merely reading their names changes
 /// when a runtime collects garbage.
-fn is_from_host(supervisor: &mut Supervisor, mount: &Mount, directory: &Path, entry: &DirEntry) -> bool {
+fn is_from_host(supervisor: &mut Supervisor, mount: &Mount, entry: &DirEntry) -> bool {
     if *mount != RUN {
-        let path = directory.join(entry.file_name());
-        return leads_to_machine(directory, entry) || through_mounts(supervisor, Some(&path)) == Some(path);
+        let path = Path::new(mount.path).join(entry.file_name());
+        return original_of_link(&entry.path()).is_some() || through_mounts(supervisor, Some(&path)) == Some(path);
     }
     // At each start, `/run` has only copies of the host's directories and links.
     let is_copy = |file: &Metadata| file.is_dir() || file.is_symlink();

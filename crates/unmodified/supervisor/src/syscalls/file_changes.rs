@@ -5,18 +5,17 @@ use std::fs::Metadata;
 use std::path::Path;
 
 use nix::libc;
-use rustix::fs::{AtFlags, CWD};
 use rustix::io::Errno;
 use splitbrain_disk::{FileChange, HostInode};
 
 use crate::abi::{Address, Timespec, Timeval};
 use crate::action::SyscallAction::Return;
 use crate::action::{Handled, on_success, rewrite};
-use crate::arch;
 use crate::arguments::{FromArgs, RawArgs, Syscall};
 use crate::disk::names::DiskChange;
 use crate::ids::Fd;
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
+use crate::own_files::state::PathUse;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscalls::stat::USER_XATTR;
@@ -53,7 +52,7 @@ enum Target {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Naming {
     Link(LastLink),
-    Rename { may_replace: bool },
+    Rename,
     Exchange,
 }
 
@@ -76,9 +75,8 @@ pub fn symlinkat(supervisor: &mut Supervisor, call: &Syscall, _target: Address, 
 }
 
 fn create(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg) -> Handled {
-    let target = supervisor.locate(call.tid, call, arg, LastLink::Entry)?;
+    let target = supervisor.locate_for(PathUse::Create, call.tid, call, arg, LastLink::Entry)?;
     let PathTarget::Host(path) = target else { return Err(Errno::EXIST) };
-    supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     let tid = call.tid;
     on_success(supervisor.with_host_path(tid, call, arg, &path)?, move |supervisor, result| {
@@ -88,38 +86,26 @@ fn create(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg) -> Handled 
     })
 }
 
+/// `unlink` and `rmdir`.
 pub fn unlink(supervisor: &mut Supervisor, call: &Syscall, path: CwdPath) -> Handled {
-    remove(supervisor, call, path.0, 0)
+    remove(supervisor, call, path.0)
 }
 
-pub fn rmdir(supervisor: &mut Supervisor, call: &Syscall, path: CwdPath) -> Handled {
-    remove(supervisor, call, path.0, libc::AT_REMOVEDIR)
+pub fn unlinkat(supervisor: &mut Supervisor, call: &Syscall, path: AtPath) -> Handled {
+    remove(supervisor, call, path.0)
 }
 
-pub fn unlinkat(supervisor: &mut Supervisor, call: &Syscall, path: AtPath, flags: i32) -> Handled {
-    remove(supervisor, call, path.0, flags)
-}
-
-fn remove(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: i32) -> Handled {
-    let path = locate_for_change(supervisor, call, arg, LastLink::Entry)?;
-    let wants_directory = flags & libc::AT_REMOVEDIR != 0;
-    if let Some(result) = supervisor.remove_host_entry(&path.for_supervisor, wants_directory) {
-        return result.map(|()| Return(0));
-    }
+fn remove(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg) -> Handled {
+    let path = locate_for_change(supervisor, PathUse::Remove, call, arg, LastLink::Entry)?;
     // If the file is missing, the kernel reports that.
     let file = path.metadata().ok();
     let parent = path.parent_metadata();
     let change = supervisor.begin_name_change(FileChange::Remove(&path.for_supervisor))?;
-    let mut backup = None;
-    if let Some(file) = &file {
-        backup = supervisor.back_up(&path.for_supervisor, file)?;
-        supervisor.before_removal(&path.for_supervisor, file);
-    }
     on_success(supervisor.with_host_path(call.tid, call, arg, &path)?, move |supervisor, result| {
         supervisor.finish_change(change);
-        supervisor.confirm_backup(backup);
         if let Some(file) = &file {
             supervisor.note_unlinked(file);
+            supervisor.note_removed_directory(&path, file);
         }
         note_directories_changed(supervisor, &[parent]);
         Ok(result)
@@ -136,16 +122,15 @@ pub fn linkat(supervisor: &mut Supervisor, call: &Syscall, old: AtPath, new: AtP
 }
 
 pub fn rename(supervisor: &mut Supervisor, call: &Syscall, old: CwdPath, new: CwdPath) -> Handled {
-    link_or_rename(supervisor, call, old.0, new.0, Naming::Rename { may_replace: true })
+    link_or_rename(supervisor, call, old.0, new.0, Naming::Rename)
 }
 
 pub fn renameat(supervisor: &mut Supervisor, call: &Syscall, old: AtPath, new: AtPath) -> Handled {
-    link_or_rename(supervisor, call, old.0, new.0, Naming::Rename { may_replace: true })
+    link_or_rename(supervisor, call, old.0, new.0, Naming::Rename)
 }
 
 pub fn renameat2(supervisor: &mut Supervisor, call: &Syscall, old: AtPath, new: AtPath, flags: u32) -> Handled {
-    let naming =
-        if flags & libc::RENAME_EXCHANGE == 0 { Naming::Rename { may_replace: flags == 0 } } else { Naming::Exchange };
+    let naming = if flags & libc::RENAME_EXCHANGE == 0 { Naming::Rename } else { Naming::Exchange };
     link_or_rename(supervisor, call, old.0, new.0, naming)
 }
 
@@ -158,18 +143,13 @@ fn link_or_rename(
 ) -> Handled {
     let is_link = matches!(naming, Naming::Link(_));
     let is_exchange = naming == Naming::Exchange;
-    let last_link = match naming {
-        Naming::Link(last_link) => last_link,
-        Naming::Rename { .. } | Naming::Exchange => LastLink::Entry,
+    let (old_use, last_link, new_use) = match naming {
+        Naming::Link(last_link) => (PathUse::Link, last_link, PathUse::Create),
+        Naming::Rename => (PathUse::Move, LastLink::Entry, PathUse::Replace),
+        Naming::Exchange => (PathUse::Move, LastLink::Entry, PathUse::Move),
     };
-    let old = locate_for_change(supervisor, call, old_arg, last_link)?;
-    let new = locate_for_change(supervisor, call, new_arg, LastLink::Entry)?;
-    if !is_link {
-        supervisor.prepare_rename(&old.for_supervisor)?;
-    }
-    if is_exchange {
-        supervisor.prepare_rename(&new.for_supervisor)?;
-    }
+    let old = locate_for_change(supervisor, old_use, call, old_arg, last_link)?;
+    let new = locate_for_change(supervisor, new_use, call, new_arg, LastLink::Entry)?;
     // Either may be missing.
     let file = old.metadata().ok();
     let replaced = new.metadata().ok();
@@ -183,30 +163,23 @@ fn link_or_rename(
     let change = supervisor.begin_name_change(match naming {
         Naming::Link(_) => FileChange::Link(to),
         Naming::Exchange => FileChange::Exchange(from, to),
-        Naming::Rename { .. } => FileChange::Rename { from, to },
+        Naming::Rename => FileChange::Rename { from, to },
     })?;
-    let mut backup = None;
-    if matches!(naming, Naming::Rename { may_replace: true })
-        && file.is_some()
-        && let Some(replaced) = &replaced
-    {
-        backup = supervisor.back_up(to, replaced)?;
-        supervisor.before_replacement(to, replaced);
-    }
     let rewritten = supervisor.with_host_paths(call.tid, call, [(old_arg, &old), (new_arg, &new)])?;
     on_success(rewritten, move |supervisor, result| {
         supervisor.finish_change(change);
+        let is_same_file = replaced.as_ref().map(HostInode::of) == file.as_ref().map(HostInode::of);
+        if let Some(replaced) = replaced.as_ref().filter(|_| !is_exchange && !is_same_file) {
+            supervisor.note_removed_directory(&new, replaced);
+        }
+        if [&file, &replaced].into_iter().flatten().any(Metadata::is_dir) {
+            supervisor.note_renamed_directory(&old, &new, is_exchange);
+        }
         match replaced {
             // A rename between two names of one file does nothing.
-            Some(replaced) if file.as_ref().map(HostInode::of) == Some(HostInode::of(&replaced)) => return Ok(result),
+            Some(_) if is_same_file => return Ok(result),
             Some(exchanged) if is_exchange => supervisor.note_changed(&exchanged, |_, _| ()),
-            Some(replaced) => {
-                if let Some(file) = &file {
-                    supervisor.note_replacement(file, &replaced);
-                }
-                supervisor.confirm_backup(backup);
-                supervisor.note_unlinked(&replaced);
-            }
+            Some(replaced) => supervisor.note_unlinked(&replaced),
             None => {}
         }
         if let Some(file) = &file {
@@ -347,16 +320,7 @@ fn read_timevals(supervisor: &Supervisor, call: &Syscall, address: Address) -> R
 /// Sets the access time and the modification time. `None` sets both to the current date.
 fn set_times(supervisor: &mut Supervisor, call: &Syscall, target: Target, wanted: Option<[Timespec; 2]>) -> Handled {
     let wanted = wanted.unwrap_or([Timespec { tv_sec: 0, tv_nsec: libc::UTIME_NOW }; 2]);
-    change(supervisor, call, target, move |supervisor, file, path| {
-        // `mv` and `cp -p` pass on the times of the original. The copy gets its real ones, by which the master
-        // recognizes a user's file that has been moved.
-        let modified = wanted[1].tv_sec.saturating_mul(SECOND.cast_signed()).saturating_add(wanted[1].tv_nsec);
-        if let Some(real) = supervisor.inodes.hidden_times.get(&modified)
-            && file.is_file()
-        {
-            // The program has just done the same. A failure would not concern it.
-            let _ = rustix::fs::utimensat(CWD, &path.for_supervisor, real, AtFlags::empty());
-        }
+    change(supervisor, call, target, move |supervisor, file, _| {
         supervisor.note_changed(file, |times, date| {
             for (time, Timespec { tv_sec, tv_nsec }) in [&mut times.access, &mut times.modify].into_iter().zip(wanted) {
                 *time = match tv_nsec {
@@ -388,14 +352,11 @@ fn change(
 fn resolve(supervisor: &mut Supervisor, call: &Syscall, target: Target) -> Result<(HostPath, Registers), Errno> {
     match target {
         Target::Open(fd) => {
-            let path = HostPath::of_fd(call.tid, fd);
-            if let Ok(file) = path.metadata() {
-                supervisor.before_change_through(call.tid, fd, HostInode::of(&file));
-            }
-            Ok((path, call.registers))
+            supervisor.prepare_use_of_fd(call.tid, fd, PathUse::Modify)?;
+            Ok((HostPath::of_fd(call.tid, fd), call.registers))
         }
         Target::Path(arg, last_link) => {
-            let path = locate_for_change(supervisor, call, arg, last_link)?;
+            let path = locate_for_change(supervisor, PathUse::Modify, call, arg, last_link)?;
             let rewritten = supervisor.with_host_path(call.tid, call, arg, &path)?;
             Ok((path, rewritten))
         }
@@ -405,26 +366,17 @@ fn resolve(supervisor: &mut Supervisor, call: &Syscall, target: Target) -> Resul
 /// Resolves a path argument whose file is about to change. Virtual files cannot change, nor can the names of captured output.
 fn locate_for_change(
     supervisor: &mut Supervisor,
+    usage: PathUse,
     call: &Syscall,
     arg: PathArg,
     link: LastLink,
 ) -> Result<HostPath, Errno> {
-    const MAY_CREATE: [i64; 5] =
-        [arch::SYS_link, libc::SYS_linkat, arch::SYS_rename, libc::SYS_renameat, libc::SYS_renameat2];
-    let target = match link {
-        // Only the name changes.
-        LastLink::Entry => supervisor.locate(call.tid, call, arg, link)?,
-        LastLink::Keep | LastLink::Follow => supervisor.locate_for_writing(call.tid, call, arg, link)?,
-    };
+    let target = supervisor.locate_for(usage, call.tid, call, arg, link)?;
     let PathTarget::Host(path) = target else { return Err(Errno::PERM) };
     let entry = path.for_supervisor.symlink_metadata().ok();
     let is_output = entry.as_ref().is_some_and(|entry| supervisor.captured_output.contains(HostInode::of(entry)));
     if is_output && link == LastLink::Entry {
         return Err(Errno::PERM);
-    }
-    // After a failed removal, a file at the path would not be the program's.
-    if MAY_CREATE.contains(&call.number()) || entry.is_some() {
-        supervisor.before_change(&path.for_supervisor, path.last_link);
     }
     Ok(path)
 }
@@ -432,9 +384,6 @@ fn locate_for_change(
 /// Notes that the kernel has created the file at a path.
 pub fn note_new_entry(supervisor: &mut Supervisor, path: &HostPath) {
     let parent = path.parent_metadata();
-    if let Some(parent) = &parent {
-        supervisor.warn_if_unfolded(parent);
-    }
     note_directories_changed(supervisor, std::slice::from_ref(&parent));
     let Ok(file) = path.metadata() else { return };
     supervisor.note_created(HostInode::of(&file));

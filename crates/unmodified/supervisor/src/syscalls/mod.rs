@@ -66,7 +66,7 @@ pub enum Class {
     /// Like `Pass`, unless the namespaces or the ids are emulated. Then the handler may return a result, in a stop that
     /// does not count.
     Namespaced(Handler),
-    /// The kernel executes it, after the handler has taken note in a stop that does not count.
+    /// It always stops, but that stop does not count. The kernel executes it unless the handler returns a result.
     Observed(Handler),
 }
 
@@ -109,6 +109,8 @@ pub struct Profile {
     pub has_cost: bool,
     /// Whether the supervisor stands in for the node's namespaces.
     pub emulates_namespaces: bool,
+    /// Whether it redirects paths.
+    pub emulates_mounts: bool,
     /// Whether it emulates the uids and gids of processes.
     pub emulates_ids: bool,
     /// Whether the program runs in a container image.

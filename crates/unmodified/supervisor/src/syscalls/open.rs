@@ -23,6 +23,7 @@ use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
 use crate::machine::process_files::is_in_host_session;
 use crate::machine::substitutes::open_substitute;
 use crate::machine::virtual_files::{Content, VirtualFile};
+use crate::own_files::state::PathUse;
 use crate::readiness::is_readable;
 use crate::registers::Registers;
 use crate::sanitizers::OWN_ENVIRONMENT;
@@ -55,11 +56,7 @@ fn open_path(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, flags: u
     let flags = OFlags::from_bits_retain(flags);
     let keeps_link = flags.contains(OFlags::NOFOLLOW) || flags.contains(OFlags::CREATE | OFlags::EXCL);
     let last_link = if keeps_link { LastLink::Keep } else { LastLink::Follow };
-    let target = if is_for_writing(flags) || flags.contains(OFlags::TRUNC) {
-        supervisor.locate_for_writing(tid, call, arg, last_link)?
-    } else {
-        supervisor.locate(tid, call, arg, last_link)?
-    };
+    let target = supervisor.locate_for(PathUse::Open(flags), tid, call, arg, last_link)?;
     match target {
         PathTarget::Virtual(file) => {
             check_virtual_open(&file, flags)?;
@@ -151,7 +148,6 @@ fn open_host_file(
     supervisor.note_outside_open(tid, &path.for_supervisor, &file, flags);
     (file.is_file() && (is_for_writing(flags) || flags.contains(OFlags::TRUNC))).then(|| {
         let length = (flags.contains(OFlags::TRUNC) && !flags.contains(OFlags::CREATE | OFlags::EXCL)).then_some(0);
-        supervisor.before_change(&path.for_supervisor, LastLink::Follow);
         let change = supervisor.begin_truncate(&path.for_supervisor, &file, length)?;
         on_success(open, move |supervisor, fd| {
             supervisor.finish_change(change);
@@ -174,7 +170,6 @@ fn create_file(supervisor: &mut Supervisor, tid: Tid, open: Registers, mut path:
     if path.last_link == LastLink::Follow {
         path.for_supervisor = end_of_links(path.for_supervisor);
     }
-    supervisor.before_change(&path.for_supervisor, LastLink::Entry);
     let change = supervisor.begin_name_change(FileChange::Create(&path.for_supervisor))?;
     on_success(open, move |supervisor, fd| {
         supervisor.finish_change(change);

@@ -25,6 +25,7 @@ use crate::machine::sparse_files::{SECTOR_BYTES, sparse_bytes};
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::memory::UserMemory;
 use crate::namespaces::user::set_ids;
+use crate::own_files::state::PathUse;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::terminal::{CONTROLLING_TERMINAL, TERMINAL_PATH};
@@ -192,9 +193,14 @@ pub fn change_view(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
     if call.number() != libc::SYS_chroot && supervisor.credentials.is_some() {
         return set_ids.invoke(supervisor, call);
     }
-    if call.number() == libc::SYS_chroot && supervisor.namespaces.is_some() {
-        // A path is redirected once it has been looked up.
-        supervisor.locate(call.tid, call, PathArg::FIRST, LastLink::Follow)?;
+    // A path is redirected once it has been looked up.
+    if call.number() == libc::SYS_chroot
+        && supervisor.has_emulated_mounts(call.tid)
+        && let PathTarget::Host(path) =
+            supervisor.locate_for(PathUse::Watch, call.tid, call, PathArg::FIRST, LastLink::Follow)?
+        && let Some(directory) = path.resolved()
+    {
+        supervisor.prepare_chroot(directory)?;
     }
     let process = supervisor.tasks.process_of_mut(call.tid);
     process.has_own_view = true;
@@ -256,6 +262,7 @@ fn check_access(supervisor: &mut Supervisor, call: &Syscall, arg: PathArg, mode:
             if missing == 0 { Ok(Return(0)) } else { Err(Errno::ACCESS) }
         }
         PathTarget::Host(path) if asks_to_write && supervisor.appears_read_only(&path) => Err(Errno::ACCESS),
+        PathTarget::Host(path) if asks_to_write && supervisor.is_read_only(call.tid, &path) => Err(Errno::ROFS),
         PathTarget::Host(path) if path.is_translated => rewrite(supervisor.with_host_path(call.tid, call, arg, &path)?),
         PathTarget::Host(_) => Ok(PassThrough),
     }

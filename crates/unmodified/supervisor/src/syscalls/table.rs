@@ -169,9 +169,9 @@ const PRCTL_RULES: &[&[Test]] =
       // For `syscall_buffer/`.
       &[is(0, PR_SET_SECCOMP)], &[is(0, PR_SET_SYSCALL_USER_DISPATCH)],
       &[is(0, PR_SET_DUMPABLE), is(1, 0)]];
-/// The first rule is for CPUs with tags in pointers, and the last for emulated namespaces.
+/// The first rule is for CPUs with tags in pointers, and the last for emulated mounts.
 const PRCTL_TRAP: Trap = Trap::Depending(|it| {
-    Trap::If(&PRCTL_RULES[usize::from(!HAS_POINTER_TAGS)..PRCTL_RULES.len() - usize::from(!it.emulates_namespaces)])
+    Trap::If(&PRCTL_RULES[usize::from(!HAS_POINTER_TAGS)..PRCTL_RULES.len() - usize::from(!it.emulates_mounts)])
 });
 
 /// Defines `TABLE` from its rows, and `NAMES` from the constants in them.
@@ -269,7 +269,7 @@ table! {
     (&[SYS_ioctl], Class::Emulate { trap: IOCTL_TRAP, handler: typed!(fcntl::ioctl), cost: STOP_COST }),
     (&[SYS_dup, SYS_pipe, SYS_pipe2, SYS_eventfd, SYS_eventfd2], Pass),
     (&[SYS_inotify_init, SYS_inotify_init1, SYS_inotify_rm_watch], Pass),
-    (&[SYS_inotify_add_watch], Namespaced(typed!(namespaces::files::inotify_add_watch))),
+    (&[SYS_inotify_add_watch], Observed(typed!(namespaces::files::inotify_add_watch))),
 
     // Files.
     (&[SYS_open], stop(typed!(open::open))),
@@ -297,8 +297,7 @@ table! {
     (&[SYS_mkdirat, SYS_mknodat], file_stop(typed!(file_changes::mkdirat))),
     (&[SYS_symlink], file_stop(typed!(file_changes::symlink))),
     (&[SYS_symlinkat], file_stop(typed!(file_changes::symlinkat))),
-    (&[SYS_unlink], file_stop(typed!(file_changes::unlink))),
-    (&[SYS_rmdir], file_stop(typed!(file_changes::rmdir))),
+    (&[SYS_unlink, SYS_rmdir], file_stop(typed!(file_changes::unlink))),
     (&[SYS_unlinkat], file_stop(typed!(file_changes::unlinkat))),
     (&[SYS_link], file_stop(typed!(file_changes::link))),
     (&[SYS_linkat], file_stop(typed!(file_changes::linkat))),

@@ -119,7 +119,6 @@ fn bind(supervisor: &mut Supervisor, call: &Syscall, args: BindArgs, file: &Desc
             && let Ok(PathTarget::Host(path)) = supervisor.locate_path(tid, Fd::CWD, path, LastLink::Keep)
         {
             note_new_entry(supervisor, &path);
-            supervisor.record_bound_socket(&path.for_supervisor);
         }
         Ok(result)
     })
@@ -219,7 +218,11 @@ impl AddressBuffer {
     /// Returns `None` if the program wants no address, or if its names have no prefix.
     pub fn of(supervisor: &Supervisor, tid: Tid, syscall: &Registers) -> Option<Self> {
         supervisor.network.as_ref()?;
-        let memory = supervisor.memory(tid);
+        Self::in_arguments(supervisor.memory(tid), syscall)
+    }
+
+    /// Returns `None` if the program wants no address.
+    pub fn in_arguments(memory: UserMemory<'_>, syscall: &Registers) -> Option<Self> {
         let (address, length) = match syscall.number() {
             libc::SYS_accept | libc::SYS_accept4 | libc::SYS_getsockname | libc::SYS_getpeername => {
                 let args: SocketNameArgs = syscall.decode();

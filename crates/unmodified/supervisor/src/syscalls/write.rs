@@ -42,7 +42,6 @@ pub fn write(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, _pointer: Addr
             append_to_output(supervisor, tid, call, &file)
         }
         FileKind::Regular if count != 0 => {
-            supervisor.before_change_through(tid, file.fd, file.inode);
             let write = supervisor.begin_disk_write(tid, &file, &|it| request_of_write(it, tid, call))?;
             supervisor.note_modified(file.inode);
             supervisor.with_disk_write(call, write, PassThrough)
@@ -77,7 +76,6 @@ fn before_copy(supervisor: &mut Supervisor, tid: Tid, offset: Address, target: &
         // The program then falls back on writes, as it does for a pipe.
         return Err(Errno::INVAL);
     }
-    supervisor.before_change_through(tid, target.fd, target.inode);
     supervisor.seek_to_end_of_output(tid, target);
     Ok(())
 }

@@ -27,6 +27,10 @@ impl RunProgram {
     /// Returns the first error in these options.
     pub(super) fn check_image(&self, place: SourceSpan) -> Option<Diagnostic> {
         let Some(spec) = self.image_spec() else { return self.check_without_image(place) };
+        if self.share.is_some() {
+            let error = Diagnostic::new("`share` cannot be combined with `image`", place).label("in this command");
+            return Some(error.help("a server in an image sees none of your files; copy them in with `volumes`"));
+        }
         if let Some(folder) = self.folder.as_ref().filter(|it| !it.starts_with('/') && *it != "{data}") {
             let text = format!("with `image`, `folder` must be an absolute path in the image, but it is `{folder}`");
             let help = "to run your own files, copy them into the image: `volumes=\"src:/app\" folder=/app`";

@@ -4,6 +4,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use splitbrain_core::addresses::address_of;
+use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::base::{NamedServices, NodeName, OutsideService, Span};
 use splitbrain_script::{Diagnostic, OutputPattern, SourceSpan};
 
@@ -22,6 +23,9 @@ impl RunProgram {
     pub(super) fn validate(&self, place: SourceSpan) -> Option<Diagnostic> {
         let spec = self.spec();
         if let Some(error) = self.check_image(place).or_else(|| self.check_durations(place)) {
+            return Some(error);
+        }
+        if let Some(error) = check_shared_paths(&spec, place) {
             return Some(error);
         }
         if self.network.is_none() && spec.port.is_none() && spec.image.is_none() {
@@ -133,6 +137,14 @@ fn check_without_network(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnosti
     let text = format!("the option `{key}` applies only to programs that use TCP or UDP");
     let help = "if the program uses TCP or UDP, add `network=ip` after the command";
     Some(Diagnostic::new(text, place).label("this command does not set `network=ip`").help(help))
+}
+
+/// Refuses the placeholders that only a node can expand.
+fn check_shared_paths(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
+    let node = NodeName::server(1);
+    let path = spec.shared.iter().find(|path| path.is_empty() || fill_in_with_sums(path, node).contains('{'))?;
+    let error = Diagnostic::new(format!("invalid path `{path}` in `share`"), place).label("in this command");
+    Some(error.help("name a file or directory of the host; only `{name}` and `{id}` are expanded"))
 }
 
 fn check_hostnames(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {

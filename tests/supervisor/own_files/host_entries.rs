@@ -7,7 +7,7 @@ use std::process::{Command, Output};
 use tempfile::TempDir;
 use test_needs::needs;
 
-use super::setup::{IDLE_SERVER, sample};
+use crate::supervisor::setup::{IDLE_SERVER, sample};
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::hosts::master_on;
 use crate::support::project::{Project, quoted};
@@ -140,30 +140,7 @@ fn a_file_that_a_node_has_edited_in_place_survives_a_recursive_removal() {
     let entries = Entries::new("/tmp");
     entries.on_host("rm -r $1/*; echo one > $1/top");
     entries.in_node(None, "virtual", "-e", "sed -i s/one/two/ $1/top; rm -r $1; test ! -e $1");
-    assert_eq!(entries.on_host("cat $1/top"), "two\n");
-}
-
-#[needs(find, ptrace)]
-#[test]
-fn new_files_that_stay_private_cause_a_warning() {
-    let entries = Entries::new("/tmp");
-    let warns = |lines| {
-        let output = entries.run_in_node(None, "virtual", "-e", lines);
-        String::from_utf8_lossy(&output.stderr).contains("private to the node")
-    };
-    assert!(warns("find $1 -name top -delete; echo new > $1/new"));
-    assert!(!warns("rm -r $1; mkdir $1; echo new > $1/new"));
-}
-
-#[needs(find, cc, ptrace)]
-#[test]
-fn writes_and_single_removals_still_reach_the_host() {
-    for host in sample(2, [None, Some("docker")]) {
-        let entries = Entries::new("/tmp");
-        let lines = "realpath $1/top; rm $1/top; echo 1 > $1/own; find $1; rm $1/own; echo new > $1/new";
-        entries.in_node(host, "virtual", "-e", lines);
-        assert_eq!(entries.on_host("ls $1; cat $1/new"), "a\nempty\nlink\nnew\nnew\n");
-    }
+    assert_eq!(entries.on_host("cat $1/top"), "one\n");
 }
 
 const TARGETS: &str = "$2 /tmp /run";
@@ -198,8 +175,8 @@ fn in_real_time_a_copied_link_leads_to_a_copy() {
 fn in_real_time_a_link_that_a_program_asks_for_stays_a_link() {
     let entries = Entries::new("/tmp");
     let lines = "ln -s $1 /tmp/own-1; ln -sr $1 /tmp/own-2; echo 1 > /tmp/own-1/top; echo 2 >> /tmp/own-2/top";
-    entries.in_node(None, "wall", "-e", lines);
-    assert_eq!(entries.on_host("cat $1/top"), "1\n2\n");
+    assert_eq!(entries.in_node(None, "wall", "-e", &format!("{lines}; cat $1/top")), "1\n2\n");
+    assert_eq!(entries.on_host("cat $1/top"), "one\n");
 }
 
 #[needs(namespaces, tun)]
@@ -237,8 +214,8 @@ fn a_copied_link_in_the_copy_of_the_project_leads_to_a_copy() {
 /// Lines of the shell that must succeed, and leave the original of the directory `$1` as it is. `$2` is a free name.
 const OPERATIONS: [&str; 7] = [
     "rm -rf $1; test ! -e $1",
-    "rm -rf $1/ 2> $2 || grep -q 'not permitted' $2",
-    "find $1/ -type f -delete 2> $2 || grep -q 'not permitted' $2",
+    "rm -rf $1/; test ! -e $1",
+    "find $1/ -type f -delete; test ! -e $1/top",
     "echo new > $1/own; rm $1/own",
     "mv $1 $1.new; test ! -e $1; echo changed | tee $1.new/top $1.new/.hidden/top; rm -r $1.new/",
     "cp -r $1 $2; test ! -L $2; echo changed | tee $2/top $2/.hidden/top; rm -r $2/",
@@ -301,7 +278,7 @@ fn a_crash_undoes_copies_and_removals_of_shared_entries_but_keeps_output() {
     let project = Project::new();
     project.shell("mkdir -p .seed/a .out; echo one | tee f .seed/a/top; ln -s ../f .seed/relative");
     let script = format!(
-        r#"{RUN} network=ip folder={{copy}}
+        r#"{RUN} network=ip folder={{copy}} share=.out
 cluster servers=1
 exec s1 "sh -ec 'ln -s \"$0\"/.out logs; echo result > logs/r; cp -r .seed db; sync' {}"
 exec s1 "sh -ec 'echo new > db/wal; cp -r db checkpoint; sync .; rm -r .seed/*; test ! -e .seed/a'"

@@ -1,0 +1,134 @@
+//! Explains a failure by what a node could not do with the user's files.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use splitbrain_container::{FileUse, PROJECT_FOLDER, UseKind};
+use splitbrain_core::base::NodeName;
+use splitbrain_core::finding::{Code, Finding};
+use splitbrain_files::is_in_cache;
+
+use crate::log_tail::last_lines;
+use crate::process::Processes;
+
+/// What the C library calls `EROFS`, and the `EACCES` of Landlock.
+const READ_ONLY: &str = "read-only file system";
+const DENIED: &str = "permission denied";
+
+/// A node has looked for a file whose latest version only another node has.
+#[derive(Debug, PartialEq, Eq)]
+struct MissedFile<'a> {
+    reader: NodeName,
+    writer: NodeName,
+    path: &'a Path,
+}
+
+impl Processes {
+    /// Returns a note on the last refused write, and one on the last file that a node has missed.
+    pub(super) fn hints_on_files(&self) -> Vec<Finding> {
+        let mut uses = FileUse::read_all(&self.nodes);
+        for entry in &mut uses {
+            entry.path = for_user(&entry.path);
+        }
+        // Programs do without the caches that they cannot write.
+        uses.retain(|entry| !is_in_cache(&entry.path.join("_")));
+        let refused = uses.iter().rfind(|entry| entry.kind == UseKind::Refused);
+        let refusal = refused.map(|entry| self.of_refusal(entry)).or_else(|| self.of_logged_refusal());
+        refusal.into_iter().chain(last_missed_file(&uses).map(|missed| self.of_missed_file(&missed))).collect()
+    }
+
+    fn of_refusal(&self, FileUse { node, path, .. }: &FileUse) -> Finding {
+        let node = self.hosts.services.name_of(*node);
+        let message = format!(
+            "{node} was not allowed to change `{}`, because only {{data}}, the project, the home directory and /tmp are \
+             writable; to give it real access, add `share={}` to `run`",
+            quoted(path),
+            quoted(directory_of(path))
+        );
+        Finding::new(Code::WriteOutsideNode, message).about(node)
+    }
+
+    /// Without a supervisor, only the program knows of a refusal.
+    fn of_logged_refusal(&self) -> Option<Finding> {
+        self.storages.iter().find_map(|(node, storage)| {
+            let storage = storage.get();
+            storage.first_unsupervised_start()?;
+            let error = if storage.mount().is_some() { READ_ONLY } else { DENIED };
+            let lines = last_lines(&self.directory_of(*node).join("log"), 0);
+            lines.iter().find(|line| line.to_lowercase().contains(error))?;
+            let node = self.hosts.services.name_of(*node);
+            let message = format!(
+                "{node} has logged `{error}`, and may not change the files of the host; to give it real access to a \
+                 directory, add `share=PATH` to `run`"
+            );
+            Some(Finding::new(Code::WriteOutsideNode, message).about(node))
+        })
+    }
+
+    fn of_missed_file(&self, missed: &MissedFile<'_>) -> Finding {
+        let reader = self.hosts.services.name_of(missed.reader);
+        let writer = self.hosts.services.name_of(missed.writer);
+        let message = format!(
+            "{reader} looked for `{}`, which {writer} has written, but each node has its own files; if they are meant to \
+             exchange files, add `share={}` to `run`",
+            quoted(missed.path),
+            quoted(directory_of(missed.path))
+        );
+        Finding::new(Code::FileOfOtherNode, message).about(reader).about(writer)
+    }
+}
+
+/// A node that has written a file itself does not miss it.
+fn last_missed_file(uses: &[FileUse]) -> Option<MissedFile<'_>> {
+    let mut writers: BTreeMap<(&Path, UseKind), BTreeSet<NodeName>> = BTreeMap::new();
+    for entry in uses.iter().filter(|entry| [UseKind::ChangedOwn, UseKind::ChangedShared].contains(&entry.kind)) {
+        writers.entry((&entry.path, entry.kind)).or_default().insert(entry.node);
+    }
+    uses.iter().rev().find_map(|entry| {
+        let writers_of = |kind| writers.get(&(entry.path.as_path(), kind));
+        let writers = match entry.kind {
+            UseKind::LookedAtHost => writers_of(UseKind::ChangedOwn)?,
+            // The host's new files do not appear in a directory that the node has changed.
+            UseKind::LookedAtOwn => writers_of(UseKind::ChangedOwn).or(writers_of(UseKind::ChangedShared))?,
+            UseKind::ChangedOwn | UseKind::ChangedShared | UseKind::Refused => return None,
+        };
+        let writer = *writers.first().filter(|_| !writers.contains(&entry.node))?;
+        Some(MissedFile { reader: entry.node, writer, path: &entry.path })
+    })
+}
+
+/// Returns a path of a node relative to the project, if it is in there.
+fn for_user(path: &Path) -> PathBuf {
+    let project = std::env::current_dir().unwrap_or_default();
+    path.strip_prefix(PROJECT_FOLDER).or(path.strip_prefix(project)).unwrap_or(path).to_owned()
+}
+
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+fn quoted(path: &Path) -> String {
+    path.to_string_lossy().escape_debug().to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::UseKind::{ChangedOwn, ChangedShared, LookedAtHost, LookedAtOwn};
+    use super::*;
+
+    #[test]
+    fn a_file_is_missed_only_by_a_node_that_cannot_see_its_change() {
+        for (uses, is_missed) in [
+            (&[("s1", ChangedOwn), ("s2", LookedAtHost)][..], true),
+            (&[("s2", LookedAtOwn), ("s1", ChangedOwn)], true),
+            (&[("s1", ChangedOwn), ("s1", LookedAtOwn)], false),
+            (&[("s1", ChangedOwn), ("s2", LookedAtHost), ("s2", ChangedOwn)], false),
+            (&[("c1", ChangedShared), ("s2", LookedAtHost)], false),
+            (&[("c1", ChangedShared), ("s2", LookedAtOwn)], true),
+        ] {
+            let entry =
+                |(node, kind): &(&str, UseKind)| FileUse { kind: *kind, node: node.parse().unwrap(), path: "a".into() };
+            assert_eq!(last_missed_file(&Vec::from_iter(uses.iter().map(entry))).is_some(), is_missed, "{uses:?}");
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! Where a node keeps its [own files](OwnFiles) from one start to the next. It ends with the run, unless a process
+//! takes it along to the next one.
+
+use std::cell::{OnceCell, Ref, RefCell};
+use std::fs::{self, Metadata, Permissions};
+use std::io;
+use std::os::fd::{AsRawFd as _, OwnedFd};
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::SystemTime;
+
+use rustix::process::geteuid;
+use splitbrain_container::{EmulatedMounts, Mirror, NodeNamespaces, OwnFiles, TreeKind};
+use splitbrain_files::{files_below, is_in_cache};
+use splitbrain_os::fixed_modes;
+use splitbrain_os::temporary::TemporaryDirectory;
+
+use crate::file_clock::await_file_time;
+
+/// The mirror of the host's root directory, within the storage.
+const MIRROR: &str = "mirror";
+
+/// The current storage of a node. Clones share it.
+#[derive(Clone)]
+pub(super) struct StorageSlot(Rc<RefCell<Rc<NodeStorage>>>);
+
+impl StorageSlot {
+    /// `node` is the absolute path of the node's directory.
+    pub fn new(node: &Path) -> Self {
+        Self(Rc::new(RefCell::new(Rc::new(NodeStorage::new(node.join(EmulatedMounts::DIRECTORY))))))
+    }
+
+    pub fn get(&self) -> Rc<NodeStorage> {
+        Rc::clone(&self.0.borrow())
+    }
+
+    pub fn set(&self, storage: Rc<NodeStorage>) {
+        self.0.replace(storage);
+    }
+
+    /// Lets the next start find none of the node's changes.
+    pub fn clear(&self) {
+        self.set(Rc::new(NodeStorage::new(self.get().parent.clone())));
+    }
+}
+
+/// The changes of a node.
+pub(super) struct NodeStorage {
+    parent: PathBuf,
+    /// A directory in `parent`, once one is needed.
+    directory: OnceCell<TemporaryDirectory>,
+    /// The file system in memory that has the changes, if the node has mounts.
+    mount: RefCell<Option<OwnedFd>>,
+    /// The directories of the node's latest start, if its mounts are emulated.
+    volatile: RefCell<Option<TemporaryDirectory>>,
+    /// When the node first ran without a supervisor. It may have written any file since then.
+    first_start: OnceCell<SystemTime>,
+}
+
+impl NodeStorage {
+    fn new(parent: PathBuf) -> Self {
+        Self {
+            parent,
+            directory: OnceCell::new(),
+            mount: RefCell::new(None),
+            volatile: RefCell::new(None),
+            first_start: OnceCell::new(),
+        }
+    }
+
+    /// Returns the directory of the host for this storage, without symbolic links.
+    pub fn directory(&self) -> io::Result<&Path> {
+        if let Some(directory) = self.directory.get() {
+            return Ok(directory.path());
+        }
+        fixed_modes::create_dir_all(&self.parent)?;
+        let directory = TemporaryDirectory::new_in(&self.parent.canonicalize()?)?;
+        // Everybody may write to some directories within, and only root's programs can become another user.
+        fs::set_permissions(directory.path(), Permissions::from_mode(if geteuid().is_root() { 0o711 } else { 0o700 }))?;
+        Ok(self.directory.get_or_init(|| directory).path())
+    }
+
+    /// Returns `files` with their changes in the directory of this storage.
+    pub fn holding(&self, files: &OwnFiles) -> io::Result<OwnFiles> {
+        Ok(OwnFiles { storage: self.directory()?.join("own").into(), ..files.clone() })
+    }
+
+    /// Returns the mount that the node's last start has left.
+    pub fn mount(&self) -> Ref<'_, Option<OwnedFd>> {
+        self.mount.borrow()
+    }
+
+    pub fn keep_mount(&self, mount: OwnedFd) {
+        self.mount.replace(Some(mount));
+    }
+
+    /// Creates the directories for a start of a node whose mounts the supervisor emulates.
+    pub fn emulate_mounts(&self, node: &NodeNamespaces, nodes: &Path) -> io::Result<EmulatedMounts> {
+        let volatile = TemporaryDirectory::new_in(self.directory()?)?;
+        let mounts = EmulatedMounts::create(node, nodes, volatile.path());
+        self.volatile.replace(Some(volatile));
+        mounts
+    }
+
+    /// Returns a working directory that looks like the project, for a program with neither a supervisor nor mounts.
+    pub fn mirror_project(&self, files: &OwnFiles) -> io::Result<PathBuf> {
+        let root = self.directory()?.join(MIRROR);
+        let project = files.project.strip_prefix("/").expect("the path is absolute");
+        let directory = root.join(project);
+        if root.exists() {
+            return Ok(directory);
+        }
+        // The ancestors are mirrored too, so that paths with `..` work.
+        Mirror { original: Path::new("/"), kind: TreeKind::User, inner: &[], project: Some(project) }.create(&root)?;
+        for shared in files.shared.iter().filter(|shared| shared.parent() == Some(&files.project)) {
+            let entry = directory.join(shared.file_name().unwrap_or_default());
+            fs::remove_file(&entry)?;
+            symlink(shared, entry)?;
+        }
+        Ok(directory)
+    }
+
+    /// Returns the path of the host for which a path in the mirror stands. Any other path stays as it is.
+    pub fn outside_mirror(&self, path: &Path) -> PathBuf {
+        let inside = self.directory.get().and_then(|it| path.strip_prefix(it.path().join(MIRROR)).ok());
+        inside.map_or_else(|| path.to_owned(), |inside| Path::new("/").join(inside))
+    }
+
+    /// Notes that the node is about to start without a supervisor. If it `may_be_wiped`, this waits so that none of its
+    /// files looks older.
+    pub fn note_unsupervised_start(&self, may_be_wiped: bool) {
+        self.first_start.get_or_init(if may_be_wiped { await_file_time } else { SystemTime::now });
+    }
+
+    pub fn first_unsupervised_start(&self) -> Option<SystemTime> {
+        self.first_start.get().copied()
+    }
+
+    /// Returns whether a program without a supervisor has written a file, other than a cache.
+    pub fn has_written_files(&self) -> bool {
+        let mounted =
+            self.mount().as_ref().map(|mount| PathBuf::from(format!("/proc/self/fd/{}/.", mount.as_raw_fd())));
+        let Some(root) = mounted.or_else(|| Some(self.directory.get()?.path().to_owned())) else { return false };
+        files_below(&root).any(|(path, file)| {
+            // A mirror has copies of the files in the working directory.
+            let original = Path::new(path.file_name().unwrap_or_default());
+            !is_in_cache(path.strip_prefix(&root).unwrap_or(&path)) && !is_unchanged_copy(&file, original)
+        })
+    }
+}
+
+impl Drop for NodeStorage {
+    fn drop(&mut self) {
+        if self.directory.take().is_some() {
+            // This fails while another storage of the node is there.
+            let _ = fs::remove_dir(&self.parent);
+        }
+    }
+}
+
+/// Returns whether a file is as it was when it was copied, with its modification time, from `original`.
+pub(super) fn is_unchanged_copy(copy: &Metadata, original: &Path) -> bool {
+    let Ok(original) = original.symlink_metadata() else { return false };
+    original.len() == copy.len() && original.modified().ok() == copy.modified().ok()
+}

@@ -1,0 +1,33 @@
+//! What the supervisor keeps about a node's own files, besides its `PathMap`.
+
+use rustix::fs::OFlags;
+use splitbrain_container::{FileUseWriter, OwnFiles};
+
+/// The own files of a node.
+pub struct NodeFiles {
+    pub config: OwnFiles,
+    pub uses: FileUseWriter,
+}
+
+/// What a syscall does with a path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PathUse {
+    /// It only asks about the file.
+    Look,
+    /// It keeps the file or directory, as a working directory or as its program.
+    Hold,
+    Open(OFlags),
+    /// It gives a file this name, unless the name exists.
+    Create,
+    /// It gives a file this name in any case.
+    Replace,
+    Remove,
+    /// It gives the file another name in place of this one.
+    Move,
+    /// It gives the file a further name.
+    Link,
+    /// It changes the content or the attributes of the file.
+    Modify,
+    /// It waits for changes of the file, or locks it. So this must be the file that later changes reach.
+    Watch,
+}

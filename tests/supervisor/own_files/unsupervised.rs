@@ -1,0 +1,63 @@
+//! Tests the own files of programs without the supervisor.
+
+use test_needs::needs;
+
+use super::{HOSTS, master, state_of};
+use crate::support::binary::{Run, golden};
+use crate::support::project::Project;
+
+fn project() -> Project {
+    Project::with_files(&[("node.sh", include_str!("node.sh")), ("kept", "old\n"), ("sub/kept", "old\n")])
+}
+
+#[needs(cc, grep, sed)]
+#[test]
+fn a_lockstep_program_has_its_own_working_directory() {
+    for host in HOSTS {
+        let project = project();
+        for _ in 0..2 {
+            let script = "run \"sh node.sh\" share=shared\ncluster servers=2\nexpect alive all\n";
+            let output = golden(&Run::begin(&mut master(host, &project, &Project::new()), script).end());
+            assert!(output.starts_with("exit code: 0\n"), "{host:?}: {output}");
+        }
+        assert_eq!(project.shell("cat kept shared/names; ls"), "old\ns1\ns2\ns1\ns2\nkept\nnode.sh\nshared\nsub\n");
+    }
+}
+
+#[needs(find, grep, sed, namespaces)]
+#[test]
+fn with_namespaces_it_has_its_own_home_and_cannot_write_elsewhere() {
+    let project = project();
+    let home = Project::new();
+    let elsewhere = Project::new_in("/var/tmp");
+    let before = [&home, &elsewhere].map(state_of);
+    let run = |lines: &str| {
+        let script = format!("run \"sh node.sh '{lines}'\" share=shared\ncluster servers=2\nexpect alive all\n");
+        golden(&Run::begin(master(None, &project, &home).args(["--time", "wall"]), script).end())
+    };
+    let output = run("mkdir ~/own; rm -r sub");
+    assert!(output.starts_with("exit code: 0\n") && !output.contains("share="), "{output}");
+    let output = run(&format!("touch {}/new", elsewhere.path().display()));
+    assert!(output.contains("has logged `read-only file system`") && output.contains("add `share=PATH`"), "{output}");
+    assert_eq!([&home, &elsewhere].map(state_of), before);
+    assert_eq!(project.read("sub/kept"), "old\n");
+}
+
+#[needs(find, grep, namespaces, tun)]
+#[test]
+fn a_program_with_sockets_in_real_time_has_its_own_files() {
+    let project = project();
+    let home = Project::new();
+    let before = [&project, &home].map(state_of);
+    let script = r#"run "sleep 1000" network=ip
+cluster servers=2
+exec s1 "sh -ec 'for d in . ~ /tmp; do echo 1 > $d/own-new; done; rm -r sub; ! touch /var/tmp/own-new'" within 60s
+kill s1
+restart s1
+exec s1 "sh -ec 'cat own-new ~/own-new /tmp/own-new; test ! -e sub'" within 60s
+exec s2 "sh -ec 'for d in . ~ /tmp; do test ! -e $d/own-new; done; grep old sub/kept'" within 60s
+"#;
+    let output = golden(&Run::begin(master(None, &project, &home).args(["--time", "wall"]), script).end());
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
+    assert_eq!([&project, &home].map(state_of), before);
+}
