@@ -64,7 +64,13 @@ def at(function, *arguments, **options):
 
 def between(function, **options):
     (old, old_start), (new, new_start) = place(), place()
-    function(old, new, src_dir_fd=old_start, dst_dir_fd=new_start, **options)
+    try:
+        return function(old, new, src_dir_fd=old_start, dst_dir_fd=new_start, **options)
+    except OSError as error:
+        # If both paths are bad, the node may report the other one.
+        if error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP, errno.EEXIST, errno.EBUSY):
+            return "bad path"
+        raise
 
 
 def keep_directory():

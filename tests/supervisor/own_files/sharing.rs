@@ -99,7 +99,7 @@ fn a_difference_from_a_golden_file_names_the_option() {
     assert_quiet_pass(&golden(&project.run_line("test --accept")).replace("share=.", ""));
     project.shell("rm token");
     project.write("scripts/a.txt", script(""));
-    let failure = golden(&project.run_line("test"));
+    let failure = golden(&project.master(&["test"]).output().unwrap());
     assert!(failure.starts_with("exit code: 1\n") && failure.contains("add `share=.`"), "{failure}");
 }
 

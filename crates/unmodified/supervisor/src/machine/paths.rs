@@ -8,6 +8,7 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 
 use nix::libc;
+use rustix::fs::OFlags;
 use rustix::io::Errno;
 
 use crate::abi::{Address, NULL};
@@ -129,6 +130,9 @@ impl Supervisor {
         if given.is_empty() && arg.dirfd.is_some() && [PathUse::Modify, PathUse::Link].contains(&usage) {
             self.prepare_use_of_fd(tid, dirfd, usage)?;
         }
+        // The kernel refuses to create a file at such a path, without following a link at its end.
+        let is_refused = given.ends_with(b"/") && matches!(usage, PathUse::Open(flags) if flags.contains(OFlags::CREATE));
+        let last_link = if is_refused { LastLink::Entry } else { last_link };
         let resolved = self.resolve_for(usage, tid, dirfd, &given, last_link)?;
         let target = self.target_of(tid, dirfd, given, last_link, resolved);
         if let PathTarget::Host(HostPath { given, resolved: Some(resolved), .. }) = &target

@@ -1,5 +1,6 @@
 //! The result of walking a path of a node.
 
+use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
@@ -28,6 +29,13 @@ pub struct ResolvedPath {
 impl ResolvedPath {
     pub fn host_bytes(&self) -> &[u8] {
         self.on_host.as_os_str().as_bytes()
+    }
+
+    /// Returns `on_host` without the slashes at its end, with which the kernel would follow a link.
+    pub fn entry(&self) -> &Path {
+        let bytes = self.host_bytes();
+        let length = bytes.iter().rposition(|byte| *byte != b'/').map_or(bytes.len(), |last| last + 1);
+        Path::new(OsStr::from_bytes(&bytes[..length]))
     }
 
     /// Lets the path end at another place of the host. What its end demands of the file stays: a slash, or a dot.

@@ -239,7 +239,7 @@ fn need_of(usage: PathUse, path: &ResolvedPath) -> Result<Need, Errno> {
         PathUse::Hold | PathUse::Open(_) if !may_change(usage) => return Ok(Need::Identity),
         _ => {}
     }
-    let file = match path.on_host.symlink_metadata().map_err(errno_of) {
+    let file = match path.entry().symlink_metadata().map_err(errno_of) {
         Ok(file) => file,
         Err(Errno::NOENT) if creates(usage) && path.on_host.parent().is_some_and(Path::is_dir) => {
             return Ok(Need::OwnDirectory);
@@ -248,6 +248,7 @@ fn need_of(usage: PathUse, path: &ResolvedPath) -> Result<Need, Errno> {
     };
     match usage {
         PathUse::Create => Err(Errno::EXIST),
+        PathUse::Open(flags) if flags.contains(OFlags::CREATE) && path.host_bytes().ends_with(b"/") => Err(Errno::ISDIR),
         PathUse::Open(flags) => need_of_open(flags, &path.on_host, &file),
         // The kernel must see that the link stands for a directory.
         PathUse::Replace | PathUse::Remove if !file.is_dir() => Ok(Need::OwnDirectory),
