@@ -229,7 +229,7 @@ exec sleep 1000
     let folder = Project::with_files(&[("node.sh", HANGS_BEHIND_INIT)]);
 
     let mut seen = on_a_terminal(200, folder.path(), "exec master --out typed");
-    enter(&mut seen, "run \"sh node.sh process\"", "ok\r\n");
+    enter(&mut seen, "run \"sh node.sh process\" share=.", "ok\r\n");
     enter(&mut seen, "cluster servers=1 clients=1", "started");
     enter(&mut seen, "put c1 a 1", "note: waiting for s1 to finish a step");
     seen.press(CTRL_C);

@@ -182,7 +182,8 @@ fn each_canonical_outcome_is_tried_and_its_script_fails_again() {
 #[test]
 fn outcomes_that_leave_the_same_files_are_run_once() {
     let ending = ENDING.replace("true", "sh -c 'stat -c %s {data}/1.log >> lengths || echo none >> lengths'");
-    let project = project_with(&format!("{START}{LOAD}{ending}"));
+    let start = START.replace("network=ip", "network=ip share=.");
+    let project = project_with(&format!("{start}{LOAD}{ending}"));
     assert_eq!(report_of(&project, &["--jobs", "1"])["tested"], 3);
     // The counting run comes first. The three points have one, two and three outcomes.
     let lengths = project.read("lengths");

@@ -221,13 +221,6 @@ fn shrinking_keeps_the_complaint_and_findings_differ_in_it() {
     assert!(report.contains("| mild") && report.contains("| grave"), "{report}");
 }
 
-#[needs(ptrace)]
-#[test]
-fn a_file_that_only_the_first_run_writes_is_named() {
-    let script = "run \"sleep infinity\" network=ip\ncluster servers=1\nnemesis for 1s\nexec s1 \"mkdir -p orders\"\n";
-    assert_says(&master(&Project::with_script(script), &format!("{EXPLORE} --seeds 1"), 0), "a run changed `orders`");
-}
-
 /// Each row shows when the programs start, and what the caller and the callee see of a single call.
 #[needs(cc, ptrace)]
 #[test]

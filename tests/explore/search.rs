@@ -304,8 +304,11 @@ fn resettable_process_is_reused_for_the_next_schedule() {
         let explore = |way: &str| {
             let notes = folder.join(way);
             let run = format!("{interpreter} tests/maelstrom/{program} {} {way}", quoted(&notes));
-            let seeds = format!("1..{SCHEDULES}");
-            let program = ["explore", "--run", &run, "--servers", "2", "--workload", "echo"];
+            let shared = quoted(folder.path());
+            folder
+                .write("s.txt", format!("run \"{run}\" share=\"{shared}\"\nnodes 2\nworkload echo rate=1 time=10s\n"));
+            let (seeds, script) = (format!("1..{SCHEDULES}"), folder.join("s.txt"));
+            let program = ["explore", "--script", script.to_str().expect("UTF-8")];
             // A supervisor cannot set back what a program has drawn by chance, so it starts new processes.
             let search =
                 [&program[..], &["--seeds", &seeds, "-j", "2", "--time", "shims", "--faults", "network"]].concat();

@@ -1,4 +1,4 @@
-//! What `--repeat` says about two runs that differ. The programs differ by a counter in the working directory.
+//! What `--repeat` says about two runs that differ. The programs differ by a counter in a shared file.
 
 use serde_json::Value;
 use test_needs::needs;
@@ -12,9 +12,10 @@ const COUNT: &str = "echo >> count; n=$(wc -l < count)\n";
 /// Returns a directory in which each server runs one of these shell scripts, followed by `commands`.
 fn cluster(servers: &[&str], commands: &str) -> Project {
     let count = servers.len();
-    let script = format!("run \"bash {{name}}.sh\" network=ip\ncluster servers={count} clients=1\n{commands}");
+    let script =
+        format!("run \"bash {{name}}.sh\" network=ip share=count\ncluster servers={count} clients=1\n{commands}");
     let folder = Project::with_scripts(&[("a.txt", &script)]);
-    // Otherwise the first run would differ by creating the file.
+    // `share` would create a directory.
     folder.write("count", "");
     for (server, id) in servers.iter().zip(1..) {
         folder.write(format!("s{id}.sh"), format!("{server}\nexec sleep 100\n"));
@@ -99,7 +100,8 @@ fn events_in_real_time_are_not_compared() {
     // An external service makes the run use real time.
     let service = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = service.local_addr().unwrap().port();
-    let script = format!("run \"sleep 100\" network=ip outside=db:{port}=127.0.0.1:{port}\ncluster servers=1\n");
+    let script =
+        format!("run \"sleep 100\" network=ip share=count outside=db:{port}=127.0.0.1:{port}\ncluster servers=1\n");
     folder.write("scripts/a.txt", format!("{script}wait 10ms\n"));
     assert_eq!(divergence(&folder, "2"), Value::Null);
     folder.write("scripts/a.txt", format!("{script}exec s1 \"sh -c 'echo >> count; wc -l count'\"\n"));

@@ -205,7 +205,7 @@ fn a_run_that_hangs_ends_at_its_limit() {
 fn runs_that_differ_from_each_other_are_not_deterministic() {
     let folder = small_tests(&["a"]);
     assert_eq!(folder.test(&["--repeat", "3"]).code, 0);
-    folder.write("scripts/b.txt", "run \"sh once.sh\"\njoinServer 0\n");
+    folder.write("scripts/b.txt", "run \"sh once.sh\" share=.\njoinServer 0\n");
     let server = format!("exec {} --protocol gossip\n", quoted(env!("CARGO_BIN_EXE_server")));
     folder.write("once.sh", format!("if [ -e {0} ]; then exit 1; fi\n: > {0}\n{server}", quoted(folder.join("mark"))));
     let output = folder.test(&["--repeat", "2", "--accept"]);
@@ -286,8 +286,9 @@ fn accept_is_not_suggested_if_it_would_lose_wildcards() {
 fn a_script_that_has_passed_leaves_no_file_to_later_ones() {
     let folder =
         Project::accepted(&[("a.txt", "joinServer 0\njoinClient 1 0\nput 1 a unusual\nget 1 a\nsnapshot end\n")]);
-    folder.write("look.sh", "echo \"$(grep -rl unusual \"$TMPDIR\" | wc -l) files are left\" >&2\nexit 1\n");
-    folder.write("scripts/b.txt", "run \"sh look.sh\"\njoinServer 0\n");
+    folder.write("look.sh", "echo \"$(grep -rl unusual \"$1\" | wc -l) files are left\" >&2\nexit 1\n");
+    let temporary = quoted(folder.temporary());
+    folder.write("scripts/b.txt", format!("run \"sh look.sh {temporary}\" share=\"{temporary}\"\njoinServer 0\n"));
     let output = folder.test(&["-j", "1"]).out;
     assert!(output.contains("| 0 files are left"), "{output}");
 }

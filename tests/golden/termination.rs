@@ -11,7 +11,10 @@ use crate::support::waiting::wait_until;
 pub fn waiting_project(rest: impl std::fmt::Display) -> Project {
     let folder = Project::new();
 
-    folder.write("scripts/waits.txt", format!("run \"sh {}\"\njoinServer 0\n{rest}", quoted(folder.join("waits.sh"))));
+    folder.write(
+        "scripts/waits.txt",
+        format!("run \"sh {}\" share=.\njoinServer 0\n{rest}", quoted(folder.join("waits.sh"))),
+    );
     let server = quoted(env!("CARGO_BIN_EXE_server"));
     folder.write(
         "waits.sh",

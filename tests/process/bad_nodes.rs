@@ -5,6 +5,7 @@
 //! has a snapshot in `tests/process/snapshots/` with exit code, standard output and standard error.
 
 use std::fs;
+use std::path::Path;
 use std::process::Output;
 use std::thread;
 
@@ -14,7 +15,7 @@ use test_needs::needs;
 
 use crate::support::binary::{Run, golden, kill};
 use crate::support::messages::{assert_output, message};
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 use crate::support::sampling::staggered;
 use crate::support::waiting::{wait_until, with_sufficient_limit};
 
@@ -25,13 +26,15 @@ const PUT: &str = "joinServer 0\njoinClient 1 0\nput 1 a 1\n";
 struct Case<'c> {
     node: &'c str,
     arguments: &'c [&'c str],
+    /// A directory in which the nodes see each other's files.
+    shared: Option<&'c Path>,
     options: &'c [&'c str],
     script: &'c str,
 }
 
 impl Default for Case<'_> {
     fn default() -> Self {
-        Self { node: "", arguments: &[], options: &[], script: PUT }
+        Self { node: "", arguments: &[], shared: None, options: &[], script: PUT }
     }
 }
 
@@ -45,7 +48,8 @@ impl Case<'_> {
     fn run_command(&self, node: &str) -> String {
         let arguments: String = self.arguments.iter().map(|word| format!(" '{word}'")).collect();
         let command = format!("sh tests/nodes/{node}.sh {}{arguments}", self.mark());
-        format!("run \"{}\"\n", command.replace('\\', "\\\\").replace('"', "\\\""))
+        let share = self.shared.map(|path| format!(" share=\"{}\"", quoted(path))).unwrap_or_default();
+        format!("run \"{}\"{share}\n", command.replace('\\', "\\\\").replace('"', "\\\""))
     }
 
     fn start(&self) -> Run {
@@ -419,9 +423,10 @@ fn partial_line_between_steps_is_reported() {
 fn speaks_late(text: &str) -> String {
     let folder = Project::new();
     let [begun, spoken] = ["begun", "spoken"].map(|name| folder.join(name).display().to_string());
-    let second = Case { node: "late", arguments: &[&begun, &spoken], ..Case::default() }.run_command("patient");
+    let late = Case { node: "late", shared: Some(folder.path()), ..Case::default() };
+    let second = Case { arguments: &[&begun, &spoken], ..late }.run_command("patient");
     let script = format!("joinServer 0\n{second}joinServer 1\n");
-    Case { node: "late", arguments: &[text, &begun, &spoken], script: &script, ..Case::default() }.fails()
+    Case { arguments: &[text, &begun, &spoken], script: &script, ..late }.fails()
 }
 
 /// The line is longer than a pipe can hold, so the master blocks until the node reads.
@@ -441,7 +446,7 @@ fn child_holding_stdin_open_is_reported() {
     let folder = Project::new();
     let file = folder.join("begun").display().to_string();
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(1_000_000));
-    let output = Case { node: "keeps_input", arguments: &[&file], script: &script, options: &[] }.hangs_in_put();
+    let output = Case { node: "keeps_input", arguments: &[&file], script: &script, ..Case::default() }.hangs_in_put();
     assert_output!(output);
 }
 
@@ -450,8 +455,12 @@ fn child_holding_stdin_open_is_reported() {
 #[ignore = "slow"]
 fn unanswered_long_command_is_reported() {
     let script = format!("joinServer 0\njoinClient 1 0\nput 1 a {}\n", "x".repeat(100_000));
-    let case =
-        Case { node: "tells_clock", arguments: &[r#"{"type":"cancel_timer","id":""}"#], script: &script, options: &[] };
+    let case = Case {
+        node: "tells_clock",
+        arguments: &[r#"{"type":"cancel_timer","id":""}"#],
+        script: &script,
+        ..Case::default()
+    };
     let output = case.output();
     assert_eq!(output.status.code(), Some(0));
     assert_output!(golden(&output));

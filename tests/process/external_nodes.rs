@@ -371,8 +371,7 @@ fn a_node_gets_the_documented_environment_and_nothing_else() {
     let path = std::env::var("PATH").expect("cargo needs one");
     let value = |name: &str| if name == "PATH" { path.clone() } else { format!("/tmp/{name}") };
     let temporary = Project::new();
-    let temporary_folder = temporary.path().to_str().expect("UTF-8");
-    master.envs(places.iter().map(|name| (name, value(name)))).env("TMPDIR", temporary_folder);
+    master.envs(places.iter().map(|name| (name, value(name)))).env("TMPDIR", temporary.path());
     let run = Run::of(&master.current_dir(root()).envs(hidden).write_stdin(script).output().expect("it starts"));
     assert_eq!(run.code, Some(0), "{run:?}");
     let is_folder = |line: &&str| line.starts_with("SPLITBRAIN_DATA:/") && line.ends_with("/s0/data");
@@ -381,10 +380,12 @@ fn a_node_gets_the_documented_environment_and_nothing_else() {
     let hash_seed = run.out.lines().find(is_drawn).unwrap_or_else(|| panic!("a hash seed of its own: {run:?}"));
     let fixed =
         ["LANG:C.UTF-8", "LC_ALL:C.UTF-8", hash_seed, "PYTHONUNBUFFERED:1", folder, "TZ:UTC"].map(str::to_owned);
-    let passed = places.iter().filter(|name| **name != "TMPDIR").map(|name| format!("{name}:{}", value(name)));
-    let mut expected: Vec<_> = fixed.into_iter().chain(passed).chain([format!("TMPDIR:{temporary_folder}")]).collect();
+    let passed = places.iter().map(|name| format!("{name}:{}", value(name)));
+    let mut expected: Vec<_> = fixed.into_iter().chain(passed).collect();
     expected.sort();
-    assert_eq!(run.out.lines().collect::<Vec<_>>(), expected);
+    // On a host without namespaces, the node has a temporary directory of its own.
+    let is_private = |line: &&str| line.starts_with("TMPDIR:") && line.contains("/s0/");
+    assert_eq!(run.out.lines().filter(|line| !is_private(line)).collect::<Vec<_>>(), expected);
 }
 
 /// Programs in Go exit with "neither $XDG_CACHE_HOME nor $HOME are defined" if there is no home folder.
@@ -462,7 +463,7 @@ fn documented_messages_match_the_wire() {
     let words = ["sh", "tests/nodes/record.sh", SERVER, file.to_str().expect("a path in UTF-8")];
     // Only the first server is recorded. Later servers run without the recorder.
     let recorded = script.replacen("joinServer 1\n", &(run_line(&[SERVER]) + "joinServer 1\n"), 1);
-    let run = run(&(run_line(&words) + &recorded));
+    let run = run(&format!("{} share=\"{}\"\n{recorded}", run_line(&words).trim_end(), quoted(folder.path())));
     assert_eq!(run.code, Some(0), "{run:?}");
     assert_eq!(fs::read_to_string(file).expect("what was recorded"), lines);
 }

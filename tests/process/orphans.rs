@@ -18,7 +18,7 @@ use test_series::one_of;
 use crate::support::binary::{Run, golden, kill, master_in};
 use crate::support::files::repository_view;
 use crate::support::hosts::master_on;
-use crate::support::project::Project;
+use crate::support::project::{Project, quoted};
 use crate::support::sampling::staggered;
 use crate::support::waiting::{TIMEOUT, holds_within, wait_until};
 
@@ -133,7 +133,8 @@ fn mark(node: &str) -> String {
 /// Returns the line of a script that makes servers run this node. The node creates `file` when it has started
 /// everything.
 fn run_line(node: &str, mark: &str, file: &Path) -> String {
-    format!("run \"sh tests/nodes/{node}.sh {mark} '{}'\"\n", file.display())
+    let directory = quoted(file.parent().expect("the path is absolute"));
+    format!("run \"sh tests/nodes/{node}.sh {mark} {}\" share=\"{directory}\"\n", quoted(file))
 }
 
 fn processes() -> impl Iterator<Item = i32> {

@@ -64,7 +64,7 @@ fn wall_limit_applies_to_replay() {
         format!("if [ -e {0} ]; then exec sleep 100; fi\n: > {0}\n{server}", quoted(at("mark"))),
     )
     .expect("a file");
-    let script = format!("run \"sh {}\"\njoinServer 0\n", quoted(at("once.sh")));
+    let script = format!("run \"sh {}\" share=\"{}\"\njoinServer 0\n", quoted(at("once.sh")), quoted(folder.path()));
     let output = Run::start(&["--out", &at("record")], script).end();
     assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     let printed = limited("1", &["replay", &at("record")], "");
