@@ -43,6 +43,18 @@ fn with_namespaces_it_has_its_own_home_and_cannot_write_elsewhere() {
     assert_eq!(project.read("sub/kept"), "old\n");
 }
 
+#[needs(find, grep, sed, namespaces)]
+#[test]
+fn a_walk_of_the_run_directory_does_not_lead_into_the_home() {
+    let (project, home) = (project(), Project::with_files(&[("in-home", "")]));
+    let lines = "touch ~/in-home-too; find . > $SPLITBRAIN_DATA/found";
+    let script = format!("run \"sh node.sh '{lines}'\" share=shared\ncluster servers=1\n");
+    let output = golden(&Run::begin(master(None, &project, &home).args(["--out", "out"]), script).end());
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
+    let found = project.read("out/nodes/s1/data/found");
+    assert!(found.contains("./out/nodes/s1/log\n") && !found.contains("in-home"), "{found}");
+}
+
 #[needs(find, grep, namespaces, tun)]
 #[test]
 fn a_program_with_sockets_in_real_time_has_its_own_files() {

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::{env, io};
 
 use rustix::fs::{CWD, FileType, Mode, OFlags, mknodat};
-use rustix::mount::{MountFlags, OpenTreeFlags, mount};
+use rustix::mount::{MountFlags, OpenTreeFlags, UnmountFlags, mount, unmount};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_os::fixed_modes;
 use splitbrain_sys::make_mounts_read_only;
@@ -19,6 +19,9 @@ use splitbrain_sys::make_mounts_read_only;
 use crate::linux::mounts::{attach, copy_mount, fd_path, mount_storage};
 use crate::mirror::Mirror;
 use crate::own_files::{OwnFiles, OwnTree, TreeKind};
+
+/// The mirror of a tree without an overlay, within the storage of that tree.
+const MIRROR: &str = "mirror";
 
 /// The mounts of a node that are not attached yet, each with its path.
 pub(super) struct OwnMounts {
@@ -37,6 +40,11 @@ impl OwnMounts {
         let mut mounts = Vec::new();
         for tree in &files.trees {
             mounts.push((tree.path.to_path_buf(), view_of(files, tree)?));
+        }
+        // A program that walks a directory with the run's files in it would find its trees again in the storage. Only
+        // the links of a mirror need that path.
+        if !files.trees.iter().any(|tree| files.storage_of(tree).join(MIRROR).exists()) {
+            unmount(&*files.storage, UnmountFlags::DETACH)?;
         }
         for path in files.shared.iter().chain([&files.nodes]).map(|path| &**path).chain([Path::new("/proc")]) {
             mounts.push((path.to_owned(), copy_mount(path, OpenTreeFlags::AT_RECURSIVE)?));
@@ -70,7 +78,7 @@ fn view_of(files: &OwnFiles, tree: &OwnTree) -> io::Result<OwnedFd> {
     if tree.kind == TreeKind::Memory {
         remove_tree(&storage)?;
     }
-    let [upper, work, view, host, mirror] = ["upper", "work", "view", "host", "mirror"].map(|name| storage.join(name));
+    let [upper, work, view, host, mirror] = ["upper", "work", "view", "host", MIRROR].map(|name| storage.join(name));
     if !upper.exists() {
         for directory in [&upper, &work, &view, &host] {
             fixed_modes::create_dir_all(directory)?;
@@ -79,7 +87,9 @@ fn view_of(files: &OwnFiles, tree: &OwnTree) -> io::Result<OwnedFd> {
         hide_entries(tree, &upper);
     }
     if !mirror.exists() && mount_overlay(&tree.path, &upper, &work, &view).is_ok() {
-        return copy_mount(&view, OpenTreeFlags::empty());
+        let overlay = copy_mount(&view, OpenTreeFlags::empty())?;
+        unmount(&view, UnmountFlags::DETACH)?;
+        return Ok(overlay);
     }
     attach(&copy_mount(&tree.path, OpenTreeFlags::AT_RECURSIVE)?, &host)?;
     protect(&host)?;
