@@ -128,7 +128,8 @@ fn a_script_that_proves_nothing_does_not_pass() {
     let other = format!("{}{LOAD}{}", START.replace("=1", "=2"), ENDING.replace("t s1\nexec s1", "t s2\nexec s2"));
     assert_says(&crashes(other), 2, "add:\n  restart s1");
     let once = "exec s1 \"sh -c 'test -e seen || mkdir seen {data}/a'\"\n";
-    assert_says(&crashes(format!("{START}{once}{ENDING}")), 5, "`create a` in the first run, but is missing now");
+    let start = START.replace("network=ip", "network=ip share=.");
+    assert_says(&crashes(format!("{start}{once}{ENDING}")), 5, "`create a` in the first run, but is missing now");
 }
 
 #[needs(python3, namespaces, ptrace)]

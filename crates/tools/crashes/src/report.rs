@@ -227,8 +227,8 @@ fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<Poi
         Some(expected) if found.as_ref() != Some(&expected) => {
             let found = found.map_or_else(|| "missing".to_owned(), |found| format!("`{found}`"));
             let text = format!(
-                "the call was `{expected}` in the first run, but is {found} now; does the program keep files outside \
-                 {{data}} and its own /tmp?"
+                "the call was `{expected}` in the first run, but is {found} now; does the program keep files in a \
+                 path that `run` shares?"
             );
             Finding::new(Code::NotRepeated, text)
         }

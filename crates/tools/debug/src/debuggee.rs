@@ -240,7 +240,7 @@ fn start_run(
 }
 
 const WHY_RUNS_DIFFER: &str =
-    "does the program change files outside of `{data}`, or was it rebuilt? See `master help manual virtual-time`";
+    "does the program change files that `run` shares, or was it rebuilt? See `master help manual virtual-time`";
 
 pub fn divergence_warning(time: Time) -> String {
     format!("warning: the script was run again, and differs from its first run at {time}s; {WHY_RUNS_DIFFER}")
