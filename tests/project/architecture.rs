@@ -72,12 +72,11 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
     (
         "SystemTime",
         &[
-            "crates/main/process/src/first_starts.rs",
-            "crates/unmodified/container/src/linux/host_links.rs",
+            "crates/main/process/src/file_clock.rs",
+            "crates/main/process/src/storage.rs",
             "crates/unmodified/container/src/linux/old_files.rs",
             "crates/unmodified/container/src/wipe_findings.rs",
             "crates/unmodified/disk/src/outside.rs",
-            "crates/unmodified/files",
             "crates/shared/os/src/platform",
             "crates/tools/standalone/src/node/system.rs",
         ],
@@ -104,7 +103,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
             "crates/shared/os/src/platform/posix",
             "crates/main/process/src/listener.rs",
             "crates/main/process/src/pipes/ending.rs",
-            "crates/main/process/src/first_starts.rs",
+            "crates/main/process/src/file_clock.rs",
             "crates/main/process/src/signals.rs",
             "crates/main/process/src/stacks/collector.rs",
             "crates/main/orchestrator/src/hosts/waits.rs",
@@ -116,8 +115,6 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
     (
         "time::Duration",
         &[
-            "crates/unmodified/files/src/backups.rs",
-            "crates/unmodified/files/src/originals.rs",
             "crates/unmodified/container",
             "crates/tools/debug",
             "crates/shared/os/src/file_lock.rs",

@@ -241,7 +241,7 @@ exec c1 "sh -c 'for i in 1 2 3; do python3 kv.py ask s2 get color; done'"
 #[test]
 fn a_record_is_not_replayed() {
     let folder = Project::new();
-    let script = r#"run "sh -c 'echo began >> begins; exec sleep 60'" network=ip
+    let script = r#"run "sh -c 'echo began >> begins; exec sleep 60'" network=ip share=.
 cluster servers=1 clients=1
 expect exec s1 "cat begins" == began within 5s
 kill s1

@@ -202,7 +202,7 @@ fn each_node_has_its_own_copy_of_the_project() {
 
     fs::File::create(directory.join("large")).unwrap().set_len(101 << 20).unwrap();
     let output = run_in(directory.path(), &[], SHELLS);
-    assert!(output.contains("more than 100 MiB") && output.contains("`folder=.`"), "{output}");
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
 }
 
 #[needs(python3, namespaces, ptrace)]

@@ -248,7 +248,7 @@ fn the_record_of_a_failure_can_be_kept_on_another_file_system() {
 
 #[needs(mount, unshare, namespaces, ptrace)]
 #[test]
-fn a_temporary_directory_with_noexec_is_not_blamed_on_the_program() {
+fn a_temporary_directory_with_noexec_is_named_and_spares_the_programs_of_the_project() {
     let project = Project::new();
     fs::copy("/bin/sleep", project.join("server")).unwrap();
     let launch =
@@ -256,5 +256,5 @@ fn a_temporary_directory_with_noexec_is_not_blamed_on_the_program() {
     let mut master = master_after(launch, project.path());
     let script = "run \"./server 99\" network=localhost\ncluster servers=1\n";
     let output = golden(&Run::begin(&mut master, script).end());
-    assert!(output.starts_with("exit code: 4") && output.contains("`noexec`"), "{output}");
+    assert!(output.starts_with("exit code: 0") && output.contains("`noexec`"), "{output}");
 }

@@ -55,7 +55,8 @@ exec s2 "./program write shared"
 wait 20s
 exec s1 "./program age shared"
 "#;
-    let ages = output_of(with_program().path(), &format!("{IDLE_SERVER}{commands}"));
+    let server = IDLE_SERVER.replace("network=ip", "network=ip share=.");
+    let ages = output_of(with_program().path(), &format!("{server}{commands}"));
     assert_eq!(ages, "age: 0 s\nage: 100 s\nage: 100 s\nage: 20 s\n");
 }
 

@@ -57,7 +57,7 @@ fn everything_before_the_loop_happens_once_and_records_are_equal() {
     let later_loop = if has_all_cases { "kill s2\nrestart s2\nexec s2 \"./counter\"\n" } else { "" };
     let project = project_with(&format!(
         "run \"sh -c 'echo up; exec sleep 1000'\" network=ip\ncluster servers=2\n\
-         exec s1 \"sh -c 'mkdir /tmp/made-before-the-rerun {{data}}/d {{data}}.d && echo created'\"\nexec s2 \"false\"\n\
+         exec s1 \"sh -c 'mkdir /tmp/made-before-the-rerun {{data}}/d && echo created'\"\nexec s2 \"false\"\n\
          exec s2 \"sh -c '{edits}'\"\ncrash s1\nrestart s1\n{SPIN}{later_loop}"
     ));
     for record in sample(2, ["a", "b"]) {
@@ -96,7 +96,9 @@ fn an_attempt_that_differs_is_reported() {
         ("./counter counter.c", ["exit code: 0\n", "the nodes wrote other bytes"]),
     ];
     for (line, parts) in sample(2, cases) {
-        assert_once(&golden(&spinning_after(line).run_line("s.txt")), &parts);
+        let project = spinning_after(line);
+        project.shell("sed -i 's/network=ip/& share=./' s.txt");
+        assert_once(&golden(&project.run_line("s.txt")), &parts);
     }
 }
 

@@ -68,7 +68,7 @@ fn assert_seeds_agree(directory: &Path, first: usize, count: usize) {
 fn assert_script_agrees(directory: &Path, script: &str, first: usize, count: usize) {
     let mut command = Command::new(directory.join("program"));
     let native = stdout_of(&command.args(["--native", &first.to_string(), &count.to_string()]).output().unwrap());
-    output_of(directory, script);
+    output_of(directory, &script.replacen("network=ip", "network=ip share=.", 1));
     let supervised = fs::read_to_string(directory.join("supervised")).unwrap();
     assert_eq!((native.lines().count(), supervised.lines().count()), (count, count));
 

@@ -204,7 +204,8 @@ fn limits_of_real_time_show_where_a_program_computes() {
 #[test]
 fn an_interrupted_run_keeps_its_stacks() {
     let directory = faulty();
-    let run = Run::start_in(directory.path(), &[], script("compute", FAILS));
+    let run =
+        Run::start_in(directory.path(), &[], script("compute", FAILS).replace("network=ip", "network=ip share=."));
     wait_until("the program computes", || directory.has("computes"));
     kill(run.process(), "INT");
     let output = run.end();

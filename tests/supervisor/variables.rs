@@ -13,7 +13,7 @@ use crate::support::project::Project;
 fn preloaded_on(host: &str, time: &str) -> String {
     let directory = Project::with_program("program", "cc -shared -fPIC tests/supervisor/preloaded.c");
     symlink("/bin/sh", directory.join("own-shell")).unwrap();
-    let script = r#"run "own-shell -c 'echo up; read line'" network=ip ready=up env="LD_PRELOAD=./program LOADED=loaded PATH=."
+    let script = r#"run "own-shell -c 'echo up; read line'" network=ip ready=up share=. env="LD_PRELOAD=./program LOADED=loaded PATH=."
 cluster servers=1
 exec s1 "/bin/true" within 60s
 "#;

@@ -73,7 +73,7 @@ fn an_editor_needs_only_the_socket_which_is_private() {
 #[needs(ptrace)]
 #[test]
 fn a_run_that_does_not_repeat_is_reported() {
-    let script = "run \"sleep 9\" network=ip\ncluster servers=1\nexec s1 \"sh -c 'echo x >> runs; cat runs'\"\nexec s1 \"true\"\n";
+    let script = "run \"sleep 9\" network=ip share=.\ncluster servers=1\nexec s1 \"sh -c 'echo x >> runs; cat runs'\"\nexec s1 \"true\"\n";
     let project = Project::with_script(script);
     for tool in sample(2, ["--shell", "--core core"]) {
         assert_in_order(&run(&mut master(&project, &format!("debug s.txt {tool}"))), &["differs from its first run"]);

@@ -1,5 +1,5 @@
 // Counts until another thread has slept, and prints the count.
-// With a file, it changes the mode of that through an fd, which no rerun undoes, and prints whether that was new.
+// With a file, it changes the mode of that through an fd, which no rerun notices, and prints whether that was new.
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>

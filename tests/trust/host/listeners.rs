@@ -37,7 +37,7 @@ fn run(program: &str, time: &str, start: &str) -> Outcome {
 
 fn run_with(options: &[&str], program: &str, start: &str) -> Outcome {
     // The shell makes the program a child process.
-    let script = format!("run \"sh -c 'python3 server.py; exit'\"\n{start}\n");
+    let script = format!("run \"sh -c 'python3 server.py; exit'\" share=.\n{start}\n");
     master(&open_project(&[("server.py", program), ("script.txt", &script)]), &[options, &["script.txt"]].concat())
 }
 

@@ -51,7 +51,7 @@ pub struct GoldenOutput {
 
 /// Which golden files in a directory belong to a script.
 #[derive(Clone, Copy)]
-pub enum OwnFiles<'a> {
+pub enum ComparedFiles<'a> {
     /// All of them.
     All,
     /// Those of the snapshots with these names. Other scripts may share the directory.
@@ -107,19 +107,19 @@ impl GoldenOutput {
     ///
     /// # Errors
     /// If the directory or one of these files exists and cannot be read.
-    pub fn compare(&self, directory: &Path, own: OwnFiles<'_>) -> Result<GoldenComparison, SystemError> {
+    pub fn compare(&self, directory: &Path, own: ComparedFiles<'_>) -> Result<GoldenComparison, SystemError> {
         let mut differences = self.mismatches(directory)?;
         let existing = golden_files(directory)?;
         let mut foreign = Vec::new();
         for file in existing.iter().filter(|file| !self.files.contains_key(*file)) {
             let path = directory.join(file);
             match own {
-                OwnFiles::Snapshots(names) if names.iter().all(|name| file_name(name) != *file) => {
+                ComparedFiles::Snapshots(names) if names.iter().all(|name| file_name(name) != *file) => {
                     if file != TRANSCRIPT && holds_snapshot(&path) {
                         foreign.push(path.display().to_string());
                     }
                 }
-                OwnFiles::Snapshots(_) | OwnFiles::All => {
+                ComparedFiles::Snapshots(_) | ComparedFiles::All => {
                     differences.push(GoldenDifference { path, what: DifferenceKind::StaleSnapshot });
                 }
             }
@@ -199,7 +199,7 @@ mod tests {
         GoldenOutput::of_snapshots(&[("a".into(), texts[0].into()), ("b".into(), texts[1].into())].into())
     }
 
-    fn signatures(output: &GoldenOutput, directory: &Path, own: OwnFiles<'_>) -> Vec<String> {
+    fn signatures(output: &GoldenOutput, directory: &Path, own: ComparedFiles<'_>) -> Vec<String> {
         let GoldenComparison { differences, warning, .. } = output.compare(directory, own).unwrap();
         differences.iter().filter_map(GoldenDifference::finding).chain(warning).map(|it| it.signature()).collect()
     }
@@ -210,13 +210,13 @@ mod tests {
         let directory = directory.path();
         let taken = snapshots(["s1: x\n", "s1: y\n"]);
         taken.accept(directory).unwrap();
-        let named = OwnFiles::Snapshots(&["a", "b", "c"]);
+        let named = ComparedFiles::Snapshots(&["a", "b", "c"]);
         assert_eq!(taken.compare(directory, named).unwrap().compared_files, 2);
         assert!(signatures(&taken, directory, named).is_empty());
         fs::write(directory.join("c.txt"), "s1: z\n").unwrap();
         assert_eq!(signatures(&taken, directory, named), ["golden-file-unused c.txt"]);
-        assert_eq!(signatures(&taken, directory, OwnFiles::All), ["golden-file-unused c.txt"]);
-        assert_eq!(signatures(&taken, directory, OwnFiles::Snapshots(&["a", "b"])), ["foreign-golden-file"]);
+        assert_eq!(signatures(&taken, directory, ComparedFiles::All), ["golden-file-unused c.txt"]);
+        assert_eq!(signatures(&taken, directory, ComparedFiles::Snapshots(&["a", "b"])), ["foreign-golden-file"]);
     }
 
     #[test]
@@ -225,11 +225,11 @@ mod tests {
         let goldens = directory.path().join("not/yet/there");
         let before = snapshots(["s1: x\n", "s1: y\n"]);
         let missing = ["golden-file-missing a.txt", "golden-file-missing b.txt"];
-        assert_eq!(signatures(&before, &goldens, OwnFiles::All), missing);
+        assert_eq!(signatures(&before, &goldens, ComparedFiles::All), missing);
         assert_eq!(before.accept(&goldens).unwrap(), [goldens.join("a.txt"), goldens.join("b.txt")]);
-        assert!(signatures(&before, &goldens, OwnFiles::All).is_empty());
+        assert!(signatures(&before, &goldens, ComparedFiles::All).is_empty());
         let after = snapshots(["s1: x\n", "s1: y\nz"]);
-        assert_eq!(signatures(&after, &goldens, OwnFiles::All), ["golden-file-differs b.txt"]);
+        assert_eq!(signatures(&after, &goldens, ComparedFiles::All), ["golden-file-differs b.txt"]);
         let finding = after.mismatches(&goldens).unwrap()[0].finding().unwrap();
         assert_eq!(finding.evidence, ["@@ -1,1 +1,2 @@", " s1: y", "+z", "\\ No newline at end of file"]);
         assert_eq!(after.accept(&goldens).unwrap(), [goldens.join("b.txt")]);

@@ -17,7 +17,7 @@ use crate::case::{Case, TRANSCRIPT};
 use crate::case_output::has_golden_files;
 use crate::command_lines::{run_command, same_test_command};
 use crate::directory::{entries, golden_files, is_hidden};
-use crate::golden_output::{GoldenComparison, GoldenOutput, OwnFiles};
+use crate::golden_output::{ComparedFiles, GoldenComparison, GoldenOutput};
 use crate::header::GoldenKind;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
 use crate::run::{RunResult, Suite};
@@ -92,7 +92,7 @@ impl CaseJudge<'_> {
         output: &GoldenOutput,
     ) -> Result<CaseOutcome, SystemError> {
         let GoldenComparison { mut differences, compared_files, .. } =
-            output.compare(&self.case.golden, OwnFiles::All)?;
+            output.compare(&self.case.golden, ComparedFiles::All)?;
         let mut is_comparable = !differences.iter().any(|one| matches!(one.what, DifferenceKind::Problem(_)));
         if let Some(fault) = output.vacuous_golden(self.case, &differences) {
             let path = self.case.golden.join(TRANSCRIPT);

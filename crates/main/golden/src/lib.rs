@@ -67,7 +67,7 @@ pub use case::{SCRIPTS, SNAPSHOTS, TRANSCRIPT, is_script};
 pub use discovery::ScriptSelection;
 pub use evidence::RunEvidence;
 pub use exchange::{RunReporter, RunRequest};
-pub use golden_output::{GoldenComparison, GoldenOutput, OwnFiles, RunTexts, compares_output, file_name};
+pub use golden_output::{ComparedFiles, GoldenComparison, GoldenOutput, RunTexts, compares_output, file_name};
 pub use header::GoldenKind;
 pub use ignore_file::{IGNORE_FILE, ignore_file_text};
 pub use listing::list;

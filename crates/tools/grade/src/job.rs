@@ -28,7 +28,7 @@ use splitbrain_core::trace::{
     Death, Event, EventHeader, Interest, Memory, NodeEvent, Observer, Sink, TakenSnapshots, TraceLines,
 };
 use splitbrain_diagram::{Diagram, View, page, read_diagram, visible};
-use splitbrain_golden::{Basis, GoldenComparison, GoldenDifference, GoldenOutput, OwnFiles, RunTexts, TRANSCRIPT};
+use splitbrain_golden::{Basis, ComparedFiles, GoldenComparison, GoldenDifference, GoldenOutput, RunTexts, TRANSCRIPT};
 use splitbrain_logs::exception_in_file;
 use splitbrain_os::children::end_in_words;
 use splitbrain_os::temporary::{TemporaryDirectory, full_file_system};
@@ -394,7 +394,7 @@ impl<'j> GradedRun<'j> {
         };
         GoldenOutput::of_snapshots(&self.snapshots.texts())
             .with_transcript(golden, &texts, networked_program(statements).is_some(), None)?
-            .compare(golden, OwnFiles::Snapshots(&snapshot_names(statements)))
+            .compare(golden, ComparedFiles::Snapshots(&snapshot_names(statements)))
     }
 
     /// Returns the grade of a run that the sandbox has ended or refused.

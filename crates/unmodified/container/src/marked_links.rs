@@ -54,11 +54,27 @@ pub fn link_entries_of_copy(files: &OwnFiles, original: &Path, directory: &Path)
         if path == *files.nodes || Some(&*path) == files.nodes.parent() {
             continue;
         }
-        let is_shared = files.shared.iter().any(|shared| **shared == path);
-        let target = if is_shared { path } else { marked_target(&path) };
+        let target = if files.shared.iter().any(|shared| **shared == path) {
+            path
+        } else if entry.file_type().is_ok_and(|kind| kind.is_symlink()) {
+            target_in_copy(&path, &files.project)?
+        } else {
+            marked_target(&path)
+        };
         add_link(&target, &directory.join(entry.file_name()))?;
     }
     Ok(())
+}
+
+/// Returns the target for the copy of a link: one that leads to the same file of the copy, or out of it to the original.
+fn target_in_copy(link: &Path, project: &Path) -> io::Result<PathBuf> {
+    let given = fs::read_link(link)?;
+    let Ok(depth) = link.strip_prefix(project).map(|inside| inside.iter().count() - 1) else { return Ok(given) };
+    if let Ok(inside) = given.strip_prefix(project) {
+        return Ok(std::iter::repeat_n(Path::new(".."), depth).chain([Path::new("."), inside]).collect());
+    }
+    let leaves_project = given.iter().take_while(|name| *name == "..").count() > depth;
+    Ok(if leaves_project { link.with_file_name(given) } else { marked_target(link) })
 }
 
 fn marked_target(original: &Path) -> PathBuf {

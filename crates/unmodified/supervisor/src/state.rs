@@ -29,7 +29,7 @@ use crate::machine::virtual_files::Substitutes;
 use crate::memory::UserMemory;
 use crate::namespaces::state::{EmulatedNamespaces, PathRedirection};
 use crate::network::Network;
-use crate::own_files::state::NodeFiles;
+use crate::own_files::state::OwnFilesState;
 use crate::placement::state::MappingPlacement;
 use crate::poller::Poller;
 use crate::process::VDSO_DATA_OFFSET;
@@ -104,7 +104,7 @@ pub struct Supervisor {
     /// The path by which the supervisor reaches `{data}`.
     pub data_directory: Option<PathBuf>,
     /// `None` in an image or a sandbox, which keep the node from the host's files.
-    pub own_files: Option<NodeFiles>,
+    pub own_files: Option<OwnFilesState>,
     pub captured_output: CapturedOutput,
     /// `None` unless `master debug` looks at this node.
     pub debugger: Option<Box<Debugger>>,

@@ -3,12 +3,16 @@
 use std::fs;
 use std::io;
 
-use splitbrain_core::base::SystemError;
+use splitbrain_container::EmulatedMounts;
+use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_orchestrator::RunLoops;
 
 use crate::cpus::pin_to_nth_cpu;
-use crate::process::Processes;
+use crate::process::{Processes, UNDO_LOG_DIRECTORY};
+
+/// The entries in the directory of a node that are in use between runs, or that remove themselves.
+const KEPT_ENTRIES: [&str; 3] = ["log", EmulatedMounts::DIRECTORY, UNDO_LOG_DIRECTORY];
 
 impl Processes {
     /// Prepares the next run: empties the directories of the nodes, and keeps what was learned about programs.
@@ -44,11 +48,17 @@ impl Processes {
         };
         for entry in entries {
             let directory = entry?.path();
-            if !directory.is_dir() {
+            let is_of_node =
+                directory.file_name().is_some_and(|name| name.to_string_lossy().parse::<NodeName>().is_ok());
+            if !is_of_node || !directory.is_dir() {
                 continue;
             }
-            for name in ["data", "files"] {
-                remove_tree(&directory.join(name))?;
+            // A program may have created files next to its data directory.
+            for entry in fs::read_dir(&directory)? {
+                let entry = entry?;
+                if !KEPT_ENTRIES.iter().any(|kept| entry.file_name() == *kept) {
+                    remove_tree(&entry.path())?;
+                }
             }
             let log = directory.join("log");
             if log.exists() {

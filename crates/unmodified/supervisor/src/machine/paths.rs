@@ -131,7 +131,8 @@ impl Supervisor {
             self.prepare_use_of_fd(tid, dirfd, usage)?;
         }
         // The kernel refuses to create a file at such a path, without following a link at its end.
-        let is_refused = given.ends_with(b"/") && matches!(usage, PathUse::Open(flags) if flags.contains(OFlags::CREATE));
+        let is_refused =
+            given.ends_with(b"/") && matches!(usage, PathUse::Open(flags) if flags.contains(OFlags::CREATE));
         let last_link = if is_refused { LastLink::Entry } else { last_link };
         let resolved = self.resolve_for(usage, tid, dirfd, &given, last_link)?;
         let target = self.target_of(tid, dirfd, given, last_link, resolved);

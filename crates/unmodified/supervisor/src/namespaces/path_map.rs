@@ -58,6 +58,10 @@ impl PathMount {
         Self { source: point.to_owned(), role }
     }
 
+    fn is_temporary(&self) -> bool {
+        matches!(self.role, MountRole::Tree { kind: TreeKind::Tmp | TreeKind::Memory, .. })
+    }
+
     /// Returns the directory that takes the node's changes.
     fn own_directory(&self) -> &Path {
         if let MountRole::Tree { storage, .. } = &self.role { storage } else { &self.source }
@@ -139,10 +143,12 @@ impl PathMap {
 
     /// Returns whether the mounts leave a path of the node as it is. Marked links may still be on the way.
     pub fn is_in_place(&self, path: &Path) -> bool {
-        self.mount_of(path).is_none_or(|(point, mount)| {
-            let may_hide = matches!(mount.role, MountRole::Tree { kind: TreeKind::Tmp | TreeKind::Memory, .. });
-            mount.source == point && !may_hide
-        })
+        self.mount_of(path).is_none_or(|(point, mount)| mount.source == point && !mount.is_temporary())
+    }
+
+    /// Returns whether a path is the node's `/tmp` or `/dev/shm`.
+    pub fn is_temporary_directory(&self, path: &Path) -> bool {
+        self.mounts.get(path.as_os_str()).is_some_and(PathMount::is_temporary)
     }
 
     /// Returns whether the node must not see an entry of the host in a directory that is not unfolded yet.

@@ -41,6 +41,12 @@ pub fn redirect_address(supervisor: &mut Supervisor, call: &mut KernelCall) -> R
         supervisor.resolve_mounts(call.tid, &given, LastLink::Follow)
     };
     let Some(resolved) = resolved.filter(|path| path.is_redirected) else { return Ok(()) };
+    if number == libc::SYS_bind && !given.contains(&b'/') {
+        // The working directory has just been unfolded. Entering that leaves all room in the address to the name.
+        let directory = resolved.on_host.parent().ok_or(Errno::NOENT)?;
+        let directory = call.stage_string(supervisor, directory.as_os_str().as_bytes())?;
+        return supervisor.inject(call.tid)?.syscall(libc::SYS_chdir, &[directory]).map(drop);
+    }
     let mut path = short_path(supervisor, call, &resolved)?;
     // The kernel's name must tell which one the program has given.
     let names = &supervisor.redirection_mut().socket_names;

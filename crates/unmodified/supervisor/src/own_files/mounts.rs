@@ -12,7 +12,7 @@ use splitbrain_os::fixed_modes;
 use crate::machine::mounts::TMP;
 use crate::namespaces::files::assign_to_mount;
 use crate::namespaces::path_map::{MountRole, PathMap, PathMount};
-use crate::own_files::state::NodeFiles;
+use crate::own_files::state::OwnFilesState;
 use crate::state::Supervisor;
 
 impl Supervisor {
@@ -32,7 +32,8 @@ impl Supervisor {
         }
         self.inodes.mounts.forget_covered_directories();
         assign_to_mount(self, &files.storage.join(OwnFiles::TMP), &TMP);
-        self.own_files = Some(NodeFiles { config: files.clone(), uses: FileUseWriter::new(nodes, self.inodes.node) });
+        self.own_files =
+            Some(OwnFilesState { config: files.clone(), uses: FileUseWriter::new(nodes, self.inodes.node) });
         Ok(())
     }
 

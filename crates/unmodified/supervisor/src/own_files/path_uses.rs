@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use nix::libc;
 use rustix::fs::{Access, OFlags, access};
 use rustix::io::Errno;
-use splitbrain_container::{TreeKind, UseKind};
+use splitbrain_container::{FOLDER_OF_NODES, UseKind};
 
 use crate::action::errno_of;
 use crate::descriptors::fd_link;
@@ -76,7 +76,7 @@ impl Supervisor {
             return Ok(());
         };
         let mount = paths.mount_of(&path.in_node).map(|(_, mount)| &mount.role);
-        let is_shared = mount == Some(&MountRole::Shared);
+        let is_shared = mount == Some(&MountRole::Shared) || self.is_beside_data(&path.in_node);
         let is_in_tree = matches!(mount, Some(MountRole::Tree { .. }));
         let Some(own) = paths.own_path(&path.in_node) else { return self.refuse_changes(path, usage) };
         let is_own = path.on_host.starts_with(&own);
@@ -92,8 +92,10 @@ impl Supervisor {
             }
             return Ok(());
         }
+        // The host's `/tmp` and `/dev/shm` are never shown as they are, because their entries come and go.
+        let is_temporary = self.redirection().paths.is_temporary_directory(&path.in_node);
         match need_of(usage, path)? {
-            Need::Nothing | Need::Identity if self.is_folded_temporary_directory(path) => self.hold_own(path, &own),
+            Need::Nothing | Need::Identity if is_temporary => self.hold_own(path, &own),
             Need::Identity if self.redirection().paths.in_node(&path.on_host) != path.in_node => {
                 self.keep_identity(path, &own)
             }
@@ -125,6 +127,15 @@ impl Supervisor {
             return Ok(());
         }
         copy_all_below(self, &path.in_node).map_err(errno_of)
+    }
+
+    /// Returns whether a path is in the directory of all nodes, but in no data directory. `{data}.old` is such a path.
+    fn is_beside_data(&self, path: &Path) -> bool {
+        let Some(files) = &self.own_files else { return false };
+        let Ok(inside) = path.strip_prefix(FOLDER_OF_NODES).or(path.strip_prefix(&files.config.nodes)) else {
+            return false;
+        };
+        inside.iter().nth(1).is_none_or(|entry| entry != "files" && entry != "data")
     }
 
     fn refuse_changes(&mut self, path: &ResolvedPath, usage: PathUse) -> Result<(), Errno> {
@@ -164,14 +175,6 @@ impl Supervisor {
         let real = fs::read_link(link).ok().filter(|real| real.is_absolute())?;
         let file = link.metadata().ok()?;
         (is_stored(&file) && file.nlink() > 0 && self.is_of_host(&real)).then_some(real)
-    }
-
-    /// The host's `/tmp` and `/dev/shm` are never shown as they are, because their entries come and go.
-    fn is_folded_temporary_directory(&self, path: &ResolvedPath) -> bool {
-        self.redirection().paths.mount_of(&path.in_node).is_some_and(|(point, mount)| {
-            point == path.in_node
-                && matches!(mount.role, MountRole::Tree { kind: TreeKind::Tmp | TreeKind::Memory, .. })
-        })
     }
 
     /// Makes sure that the path which the kernel reports for a file leads back to this path of the node.
@@ -248,7 +251,9 @@ fn need_of(usage: PathUse, path: &ResolvedPath) -> Result<Need, Errno> {
     };
     match usage {
         PathUse::Create => Err(Errno::EXIST),
-        PathUse::Open(flags) if flags.contains(OFlags::CREATE) && path.host_bytes().ends_with(b"/") => Err(Errno::ISDIR),
+        PathUse::Open(flags) if flags.contains(OFlags::CREATE) && path.host_bytes().ends_with(b"/") => {
+            Err(Errno::ISDIR)
+        }
         PathUse::Open(flags) => need_of_open(flags, &path.on_host, &file),
         // The kernel must see that the link stands for a directory.
         PathUse::Replace | PathUse::Remove if !file.is_dir() => Ok(Need::OwnDirectory),

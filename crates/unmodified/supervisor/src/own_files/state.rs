@@ -4,7 +4,7 @@ use rustix::fs::OFlags;
 use splitbrain_container::{FileUseWriter, OwnFiles};
 
 /// The own files of a node.
-pub struct NodeFiles {
+pub struct OwnFilesState {
     pub config: OwnFiles,
     pub uses: FileUseWriter,
 }

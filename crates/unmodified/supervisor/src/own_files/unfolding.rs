@@ -58,7 +58,11 @@ pub(super) fn copy_all_below(supervisor: &mut Supervisor, directory: &Path) -> i
         let Some(own) = paths.own_path(&in_node).filter(|own| !is_shared && !own.is_symlink()) else { continue };
         let mut entries: Vec<_> =
             fs::read_dir(own).into_iter().flatten().flatten().map(|it| in_node.join(it.file_name())).collect();
-        entries.retain(|entry| paths.source_at(entry).is_none());
+        // The host's entries in `/tmp` are not listed, and so not part of it.
+        let is_listed = |entry: &Path| {
+            !paths.is_temporary_directory(&in_node) || paths.own_path(entry) == Some(paths.on_host(entry))
+        };
+        entries.retain(|entry| paths.source_at(entry).is_none() && is_listed(entry));
         // The host's order must not decide the inode numbers that the node sees.
         entries.sort();
         unvisited.append(&mut entries);

@@ -6,7 +6,7 @@ use splitbrain_commands::{Script, snapshot_names};
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 use splitbrain_core::trace::TakenSnapshots;
-use splitbrain_golden::{GoldenComparison, GoldenDifference, GoldenOutput, Mode, OwnFiles, SystemFile, file_name};
+use splitbrain_golden::{ComparedFiles, GoldenComparison, GoldenDifference, GoldenOutput, Mode, SystemFile, file_name};
 
 use super::RunEnd;
 use crate::arguments::RunArguments;
@@ -63,7 +63,8 @@ impl FinishedRun<'_> {
             return Ok(Vec::new());
         }
         let named = self.script.map(|script| snapshot_names(&script.statements)).unwrap_or_default();
-        let GoldenComparison { differences, warning, .. } = output.compare(directory, OwnFiles::Snapshots(&named))?;
+        let GoldenComparison { differences, warning, .. } =
+            output.compare(directory, ComparedFiles::Snapshots(&named))?;
         let mut findings: Vec<_> = differences.iter().filter_map(|difference| self.placed(difference)).collect();
         findings.sort_by_key(|finding| finding.line);
         if of_run != Verdict::Passed {
