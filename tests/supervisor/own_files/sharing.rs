@@ -54,7 +54,10 @@ fn any_other_write_fails_and_only_a_failure_names_the_option() {
     for host in sample(2, HOSTS) {
         assert_quiet_pass(&run(host, &project, &Project::new(), "", "exec s1 \"sh -e changes.sh\""));
         let failure = run(host, &project, &Project::new(), "", &format!("exec s1 \"touch {path}/new\""));
-        assert!(failure.starts_with("exit code: 1\n") && failure.contains(&format!("add `share={path}`")), "{failure}");
+        assert!(
+            failure.starts_with("exit code: 1\n") && failure.contains(&format!("with `share={path}`")),
+            "{failure}"
+        );
         assert_eq!(state_of(&elsewhere), before);
     }
     assert_quiet_pass(&run(
@@ -110,6 +113,23 @@ fn a_client_without_a_program_writes_its_reports_for_real() {
         let [project, home] = [(); 2].map(|()| Project::new());
         assert_quiet_pass(&run(host, &project, &home, "", "exec c1 \"sh -c 'echo 1 | tee report ~/cache'\""));
         assert!(project.has("report") && home.has("cache"));
+    }
+}
+
+#[needs(cc, ptrace)]
+#[test]
+fn a_server_sees_what_a_client_creates_next_to_its_own_files() {
+    let lines = r#"exec s1 "touch own"
+exec c1 "sh -c 'mkdir new; touch new/a config'"
+exec s1 "sh -ec 'test -e new/a; rm config'"
+kill s1
+exec c1 "touch later"
+restart s1
+exec s1 "sh -ec 'test -e later; test ! -e config'""#;
+    for host in sample(2, HOSTS) {
+        let project = Project::new();
+        assert_quiet_pass(&run(host, &project, &Project::new(), "", lines));
+        assert_eq!(project.shell("echo *"), "config later new\n");
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) fn own_files(
     let mut shared = Vec::new();
     for word in &program.shared {
         let path = without_tilde(&fill_in_with_sums(word, name));
-        let attempt = || format!("open `{}`, which the `run` option `share` names", path.display());
+        let attempt = || format!("open or create `{}`, which the `run` option `share` names", path.display());
         shared.push(open_shared(&path).map_err(SystemError::while_trying(attempt))?);
     }
     if program.folder.path().is_some_and(|folder| Path::new(folder) == Path::new(".")) {

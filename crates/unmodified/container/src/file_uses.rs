@@ -1,12 +1,12 @@
 //! The log in which supervisors note what their programs do outside `{data}`. The master explains a failure with it,
-//! and learns from it whether a run can start again.
+//! and learns from it whether a run can start again. Other supervisors learn of new shared files.
 //!
 //! An entry is a byte for its kind, the node's name, a tab, the path in the node, and a NUL.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs::File;
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
@@ -20,10 +20,8 @@ const MAX_PATHS: usize = 10_000;
 /// What a node has done with a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UseKind {
-    /// It has looked at the host's version of a path in an own tree.
-    LookedAtHost,
-    /// It has looked in a directory of its own.
-    LookedAtOwn,
+    /// It has looked at a path in an own tree.
+    Looked,
     /// It has changed a path in an own tree.
     ChangedOwn,
     /// It has changed a shared path.
@@ -32,8 +30,7 @@ pub enum UseKind {
     Refused,
 }
 
-const KINDS: [UseKind; 5] =
-    [UseKind::LookedAtHost, UseKind::LookedAtOwn, UseKind::ChangedOwn, UseKind::ChangedShared, UseKind::Refused];
+const KINDS: [UseKind; 4] = [UseKind::Looked, UseKind::ChangedOwn, UseKind::ChangedShared, UseKind::Refused];
 
 /// An entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +84,18 @@ impl FileUse {
     /// Returns the entries of the log in the directory of all nodes, oldest first. Many runs have no log.
     #[must_use]
     pub fn read_all(nodes: &Path) -> Vec<Self> {
-        fs::read(nodes.join(FILE_USES)).unwrap_or_default().split(|byte| *byte == 0).filter_map(Self::parse).collect()
+        Self::read_after(nodes, &mut 0)
+    }
+
+    /// Returns the entries that follow an offset in the log, and advances that.
+    pub fn read_after(nodes: &Path, offset: &mut u64) -> Vec<Self> {
+        let mut bytes = Vec::new();
+        let _ = File::open(nodes.join(FILE_USES)).and_then(|mut log| {
+            log.seek(SeekFrom::Start(*offset))?;
+            log.read_to_end(&mut bytes)
+        });
+        *offset += bytes.len() as u64;
+        bytes.split(|byte| *byte == 0).filter_map(Self::parse).collect()
     }
 
     fn parse(entry: &[u8]) -> Option<Self> {

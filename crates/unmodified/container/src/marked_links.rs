@@ -26,6 +26,14 @@ pub fn original_of_link(link: &Path) -> Option<PathBuf> {
     original_of_target(&fs::read_link(link).ok()?)
 }
 
+/// Creates a link that stands for a file of the host, unless its name exists.
+///
+/// # Errors
+/// The link cannot be created.
+pub fn link_to_original(original: &Path, link: &Path) -> io::Result<()> {
+    add_link(&marked_target(original), link)
+}
+
 /// Fills an empty directory with a link for each entry of `original` that `kind` does not hide.
 ///
 /// # Errors
@@ -36,7 +44,7 @@ pub fn link_entries(original: &Path, directory: &Path, kind: TreeKind) -> io::Re
         let path = entry.path();
         // An entry whose type cannot be read has disappeared.
         if entry.file_type().is_ok_and(|file_type| !kind.hides(&path, file_type)) {
-            add_link(&marked_target(&path), &directory.join(entry.file_name()))?;
+            link_to_original(&path, &directory.join(entry.file_name()))?;
         }
     }
     Ok(())

@@ -54,7 +54,7 @@ pub struct GradeArguments {
     /// Sandbox for submissions. `on` requires one that protects your files. `weak` also accepts one in which a submission
     /// can change the modes of your files, if the host has no better one. With `off`, the submitted programs run with all
     /// the permissions of your user account.
-    #[arg(long = "box", value_name = "ON|WEAK|OFF", value_enum, default_value_t = SandboxChoice::On, hide_possible_values = true)]
+    #[arg(long = "box", value_name = "SANDBOX", value_enum, default_value_t = SandboxChoice::On, hide_possible_values = true)]
     pub sandbox: SandboxChoice,
     /// How submissions get virtual time: `virtual` uses the supervisor. `shims` is for hosts without it, and preloads a
     /// module into Python and Node.js, which reads no assertions. Grading never uses real time.

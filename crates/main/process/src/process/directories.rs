@@ -42,13 +42,15 @@ impl Processes {
         program: &NodeSpec,
         directory: Option<&str>,
     ) -> Result<Option<OwnFiles>, SystemError> {
-        if self.confinement.as_ref().is_none_or(|confinement| confinement.shares_host_files()) {
+        let Some(confinement) = &self.confinement else {
             return own_files(name, program, directory, &self.nodes).map(Some);
+        };
+        if program.shared.iter().any(|path| !confinement.shares_host_files() || !path.starts_with(['/', '~'])) {
+            let reason =
+                "`master grade` gives each node its own copy, and shares only absolute paths under `--box off`";
+            return Err(unusable_option("share", reason));
         }
-        if program.shared.is_empty() {
-            return Ok(None);
-        }
-        Err(unusable_option("share", "the sandboxes of `master grade` share no files; remove it, or use `--box off`"))
+        confinement.shares_host_files().then(|| own_files(name, program, directory, &self.nodes)).transpose()
     }
 
     pub(super) fn storage_of(&mut self, name: NodeName) -> StorageSlot {

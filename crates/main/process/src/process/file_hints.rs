@@ -41,7 +41,7 @@ impl Processes {
         let node = self.hosts.services.name_of(*node);
         let message = format!(
             "{node} was not allowed to change `{}`, because only {{data}}, the project, the home directory and /tmp are \
-             writable; to give it real access, add `share={}` to `run`",
+             writable; let it write there, or give it your own access with `share={}` on `run`",
             quoted(path),
             quoted(directory_of(path))
         );
@@ -80,18 +80,12 @@ impl Processes {
 
 /// A node that has written a file itself does not miss it.
 fn last_missed_file(uses: &[FileUse]) -> Option<MissedFile<'_>> {
-    let mut writers: BTreeMap<(&Path, UseKind), BTreeSet<NodeName>> = BTreeMap::new();
-    for entry in uses.iter().filter(|entry| [UseKind::ChangedOwn, UseKind::ChangedShared].contains(&entry.kind)) {
-        writers.entry((&entry.path, entry.kind)).or_default().insert(entry.node);
+    let mut writers: BTreeMap<&Path, BTreeSet<NodeName>> = BTreeMap::new();
+    for entry in uses.iter().filter(|entry| entry.kind == UseKind::ChangedOwn) {
+        writers.entry(&entry.path).or_default().insert(entry.node);
     }
-    uses.iter().rev().find_map(|entry| {
-        let writers_of = |kind| writers.get(&(entry.path.as_path(), kind));
-        let writers = match entry.kind {
-            UseKind::LookedAtHost => writers_of(UseKind::ChangedOwn)?,
-            // The host's new files do not appear in a directory that the node has changed.
-            UseKind::LookedAtOwn => writers_of(UseKind::ChangedOwn).or(writers_of(UseKind::ChangedShared))?,
-            UseKind::ChangedOwn | UseKind::ChangedShared | UseKind::Refused => return None,
-        };
+    uses.iter().rev().filter(|entry| entry.kind == UseKind::Looked).find_map(|entry| {
+        let writers = writers.get(entry.path.as_path())?;
         let writer = *writers.first().filter(|_| !writers.contains(&entry.node))?;
         Some(MissedFile { reader: entry.node, writer, path: &entry.path })
     })
@@ -113,18 +107,17 @@ fn quoted(path: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::UseKind::{ChangedOwn, ChangedShared, LookedAtHost, LookedAtOwn};
+    use super::UseKind::{ChangedOwn, ChangedShared, Looked};
     use super::*;
 
     #[test]
     fn a_file_is_missed_only_by_a_node_that_cannot_see_its_change() {
         for (uses, is_missed) in [
-            (&[("s1", ChangedOwn), ("s2", LookedAtHost)][..], true),
-            (&[("s2", LookedAtOwn), ("s1", ChangedOwn)], true),
-            (&[("s1", ChangedOwn), ("s1", LookedAtOwn)], false),
-            (&[("s1", ChangedOwn), ("s2", LookedAtHost), ("s2", ChangedOwn)], false),
-            (&[("c1", ChangedShared), ("s2", LookedAtHost)], false),
-            (&[("c1", ChangedShared), ("s2", LookedAtOwn)], true),
+            (&[("s1", ChangedOwn), ("s2", Looked)][..], true),
+            (&[("s2", Looked), ("s1", ChangedOwn)], true),
+            (&[("s1", ChangedOwn), ("s1", Looked)], false),
+            (&[("s1", ChangedOwn), ("s2", Looked), ("s2", ChangedOwn)], false),
+            (&[("c1", ChangedShared), ("s2", Looked)], false),
         ] {
             let entry =
                 |(node, kind): &(&str, UseKind)| FileUse { kind: *kind, node: node.parse().unwrap(), path: "a".into() };

@@ -9,6 +9,9 @@ use splitbrain_files::SurvivedFault;
 
 use crate::disk::ROOT;
 
+const USE_DATA_DIRECTORY: &str =
+    "pass {data} to the program as its data directory, or add `folder={copy}` to `run` if its paths are relative";
+
 pub fn of_kept_change(node: &str, KeptChange { path, limit }: &KeptChange) -> Finding {
     let size = format!("{} MiB", LOG_BYTES >> 20);
     let (cause, remedy) = match limit {
@@ -55,11 +58,7 @@ pub fn of_unfollowed_file(node: &str, path: &Path, is_in_image: bool) -> Finding
 }
 
 fn of_outside_file(node: &str, code: Code, cause: &str, is_in_image: bool) -> Finding {
-    let remedy = if is_in_image {
-        "add the file's directory to the option `volumes`"
-    } else {
-        "pass {data} to the program as its data directory"
-    };
+    let remedy = if is_in_image { "add the file's directory to the option `volumes`" } else { USE_DATA_DIRECTORY };
     let message =
         format!("{node} {cause}, but a crash affects only {{data}}; {remedy}, and keep scratch files in /run");
     Finding::new(code, message)
@@ -81,7 +80,7 @@ pub fn of_file_older_than_wipe(node: &str, usage: OldFileUse, path: &Path, code:
     };
     let message = format!(
         "{node} {cause} before the wipe, but `wipe` empties only {{data}}; \
-         pass {{data}} to the program as its data directory, and keep scratch files in /run"
+         {USE_DATA_DIRECTORY}, and keep scratch files in /run"
     );
     Finding::new(code, message)
 }

@@ -11,7 +11,8 @@ use splitbrain_container::{RawPath, TreeKind, original_of_link};
 use crate::namespaces::resolved_path::ResolvedPath;
 
 /// The map of a node whose paths are those of the kernel.
-pub static NO_MOUNTS: PathMap = PathMap { mounts: BTreeMap::new(), to_node: BTreeMap::new(), has_marked_links: false };
+pub static NO_MOUNTS: PathMap =
+    PathMap { mounts: BTreeMap::new(), to_node: BTreeMap::new(), has_marked_links: false, has_unfolded_tree: false };
 
 /// The mounts of a node. Of several that contain a path, the innermost applies.
 #[derive(Default)]
@@ -20,6 +21,7 @@ pub struct PathMap {
     /// The node's path for each beginning of a path that the kernel may report.
     to_node: BTreeMap<OsString, PathBuf>,
     has_marked_links: bool,
+    has_unfolded_tree: bool,
 }
 
 /// What a node finds at a mount point.
@@ -85,6 +87,7 @@ impl PathMap {
 
     pub fn add(&mut self, point: &Path, mount: PathMount) {
         self.has_marked_links |= matches!(mount.role, MountRole::Tree { .. });
+        self.has_unfolded_tree |= matches!(&mount.role, MountRole::Tree { storage, .. } if *storage == mount.source);
         let directory = mount.own_directory().as_os_str().to_owned();
         if directory != point.as_os_str() {
             self.to_node.insert(directory, point.to_owned());
@@ -106,6 +109,10 @@ impl PathMap {
     /// Returns whether marked links stand for their originals.
     pub fn has_marked_links(&self) -> bool {
         self.has_marked_links
+    }
+
+    pub fn has_unfolded_tree(&self) -> bool {
+        self.has_unfolded_tree
     }
 
     /// Returns the mount at or above a path of the node, after its mount point.
@@ -198,6 +205,7 @@ impl PathMap {
             return;
         };
         self.to_node.insert(storage.into(), path.to_owned());
+        self.has_unfolded_tree = true;
         // The tree may have an alias.
         for mount in self.mounts.values_mut().filter(|mount| mount.role == *role) {
             mount.source.clone_from(storage);

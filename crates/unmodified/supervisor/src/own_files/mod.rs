@@ -18,12 +18,14 @@
 //! | `path_uses.rs` | decides what must happen before a syscall uses a path |
 //! | `open_files.rs` | does the same for a change through an fd |
 //! | `unfolding.rs` | unfolds directories and copies files |
+//! | `shared_files.rs` | adds the files that other nodes really create to the unfolded directories |
 //!
 //! Deliberately missing: moving an fd or a mapping to the copy when another one writes the file, hard links between
-//! copies, extended attributes of copies, and the host's later changes to the names in an unfolded directory.
+//! copies, extended attributes of copies, and the names that programs outside the run add to an unfolded directory.
 
 mod mounts;
 mod open_files;
 mod path_uses;
+mod shared_files;
 pub mod state;
 mod unfolding;

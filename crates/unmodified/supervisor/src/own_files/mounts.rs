@@ -12,6 +12,7 @@ use splitbrain_os::fixed_modes;
 use crate::machine::mounts::TMP;
 use crate::namespaces::files::assign_to_mount;
 use crate::namespaces::path_map::{MountRole, PathMap, PathMount};
+use crate::own_files::shared_files::SharedChanges;
 use crate::own_files::state::OwnFilesState;
 use crate::state::Supervisor;
 
@@ -32,14 +33,18 @@ impl Supervisor {
         }
         self.inodes.mounts.forget_covered_directories();
         assign_to_mount(self, &files.storage.join(OwnFiles::TMP), &TMP);
-        self.own_files =
-            Some(OwnFilesState { config: files.clone(), uses: FileUseWriter::new(nodes, self.inodes.node) });
+        self.own_files = Some(OwnFilesState {
+            config: files.clone(),
+            uses: FileUseWriter::new(nodes, self.inodes.node),
+            shared_changes: SharedChanges::new(files, nodes),
+        });
         Ok(())
     }
 
     /// Tells the master what has happened to files in this step.
     pub fn report_file_uses(&mut self) {
         if let Some(files) = &mut self.own_files {
+            files.shared_changes.is_current = false;
             // If the disk is full, the master reports that.
             let _ = files.uses.flush();
         }

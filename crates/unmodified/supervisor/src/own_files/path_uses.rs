@@ -41,6 +41,7 @@ impl Supervisor {
         given: &[u8],
         last_link: LastLink,
     ) -> Result<Option<ResolvedPath>, Errno> {
+        self.link_new_shared_files().map_err(errno_of)?;
         let resolved = self.resolve_path(tid, dirfd, given, last_link)?;
         if self.own_files.is_none() {
             return Ok(resolved);
@@ -84,7 +85,7 @@ impl Supervisor {
             return Ok(());
         }
         if is_in_tree {
-            self.note_use(if is_own { UseKind::LookedAtOwn } else { UseKind::LookedAtHost }, &path.in_node);
+            self.note_use(UseKind::Looked, &path.in_node);
         }
         if is_own {
             if matches!(need_of(usage, path), Ok(Need::OwnDirectory | Need::OwnFile(_))) && usage != PathUse::Watch {
@@ -212,7 +213,8 @@ impl Supervisor {
     fn note_change(&mut self, path: &ResolvedPath, usage: PathUse, kind: UseKind) {
         let is_unnamed = matches!(usage, PathUse::Open(flags) if flags.contains(OFlags::TMPFILE));
         if !is_unnamed {
-            self.note_use(kind, &path.in_node);
+            // A shared path is the same for all nodes, and an alias may not be.
+            self.note_use(kind, if kind == UseKind::ChangedShared { path.entry() } else { &path.in_node });
         }
     }
 

@@ -3,10 +3,13 @@
 use rustix::fs::OFlags;
 use splitbrain_container::{FileUseWriter, OwnFiles};
 
+use crate::own_files::shared_files::SharedChanges;
+
 /// The own files of a node.
 pub struct OwnFilesState {
     pub config: OwnFiles,
     pub uses: FileUseWriter,
+    pub shared_changes: SharedChanges,
 }
 
 /// What a syscall does with a path.
