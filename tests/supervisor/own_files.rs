@@ -1,5 +1,6 @@
 //! Tests that a node's writes are its own, and that `share` is the way out.
 
+mod detours;
 mod host_entries;
 mod random_operations;
 mod sharing;

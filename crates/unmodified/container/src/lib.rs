@@ -53,7 +53,9 @@ pub use guard::{
 };
 #[cfg(target_os = "linux")]
 pub use linux::*;
-pub use marked_links::{link_entries, link_entries_of_copy, link_to_original, original_of_link, original_of_target};
+pub use marked_links::{
+    link_entries, link_entries_of_copy, link_to_original, original_of_link, original_of_target, target_in_copy,
+};
 pub use mirror::Mirror;
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
 pub use node_namespaces::{DeviceConfig, ImageMounts, NodeNamespaces, REFUSED, RelayRoute};

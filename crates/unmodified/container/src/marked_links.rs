@@ -65,7 +65,7 @@ pub fn link_entries_of_copy(files: &OwnFiles, original: &Path, directory: &Path)
         let target = if files.shared.iter().any(|shared| **shared == path) {
             path
         } else if entry.file_type().is_ok_and(|kind| kind.is_symlink()) {
-            target_in_copy(&path, &files.project)?
+            target_in_copy(&path, &fs::read_link(&path)?, &files.project).unwrap_or_else(|| marked_target(&path))
         } else {
             marked_target(&path)
         };
@@ -74,15 +74,16 @@ pub fn link_entries_of_copy(files: &OwnFiles, original: &Path, directory: &Path)
     Ok(())
 }
 
-/// Returns the target for the copy of a link: one that leads to the same file of the copy, or out of it to the original.
-fn target_in_copy(link: &Path, project: &Path) -> io::Result<PathBuf> {
-    let given = fs::read_link(link)?;
-    let Ok(depth) = link.strip_prefix(project).map(|inside| inside.iter().count() - 1) else { return Ok(given) };
+/// Returns the target for the copy of a link in the project, if the `given` one would lead elsewhere from there. The new
+/// target leads to the same file of the copy, or out of it to the original.
+#[must_use]
+pub fn target_in_copy(link: &Path, given: &Path, project: &Path) -> Option<PathBuf> {
+    let depth = link.parent()?.strip_prefix(project).ok()?.iter().count();
     if let Ok(inside) = given.strip_prefix(project) {
-        return Ok(std::iter::repeat_n(Path::new(".."), depth).chain([Path::new("."), inside]).collect());
+        return Some(std::iter::repeat_n(Path::new(".."), depth).chain([Path::new("."), inside]).collect());
     }
     let leaves_project = given.iter().take_while(|name| *name == "..").count() > depth;
-    Ok(if leaves_project { link.with_file_name(given) } else { marked_target(link) })
+    leaves_project.then(|| link.with_file_name(given))
 }
 
 fn marked_target(original: &Path) -> PathBuf {

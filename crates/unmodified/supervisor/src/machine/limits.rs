@@ -65,9 +65,13 @@ impl Limits {
 pub fn within_host(number: usize, limit: Limit) -> Limit {
     let (resource, ..) = RESOURCES[number];
     let host = getrlimit(resource);
-    // These soft limits are mere defaults. The user has set any other to protect the host.
-    let is_default = matches!(resource, Resource::Nofile | Resource::Stack | Resource::Core);
-    let ceiling = if is_default { host.maximum } else { host.current };
+    let ceiling = match resource {
+        // These soft limits are mere defaults. The user has set any other to protect the host.
+        Resource::Nofile | Resource::Stack => host.maximum,
+        // The kernel would write the file to the real working directory, which may be the user's.
+        Resource::Core => Some(0),
+        _ => host.current,
+    };
     let [soft, hard] = limit;
     // The supervisor enforces hard limits itself, and `fd_passing.rs` needs a spare fd.
     let hard = if matches!(resource, Resource::Nofile) { UNLIMITED } else { hard };

@@ -166,6 +166,7 @@ impl PathWalk<'_> {
                 self.is_left_to_kernel = true;
             }
             Ok(target) => {
+                let target = self.overlay.mounts().target_in_folded_copy(&self.path, &target).unwrap_or(target);
                 self.path.links.push(entry.clone());
                 // A relative target begins in the node's directory, and not in that of an original.
                 self.path.on_host = entry;

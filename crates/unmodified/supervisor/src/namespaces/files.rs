@@ -127,7 +127,7 @@ pub fn inotify_add_watch(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, pa
     if !supervisor.has_emulated_mounts(tid) {
         return Ok(PassThrough);
     }
-    match supervisor.resolve_for(PathUse::Watch, tid, Fd::CWD, &given, last_link)?.filter(|path| path.is_redirected) {
+    match supervisor.resolve_for(PathUse::Pin, tid, Fd::CWD, &given, last_link)?.filter(|path| path.is_redirected) {
         Some(path) if path.host_bytes().len() >= libc::PATH_MAX as usize => Err(Errno::NAMETOOLONG),
         Some(path) => {
             let args = [fd.to_arg(), supervisor.scratch_string(tid, path.host_bytes()), mask.into()];

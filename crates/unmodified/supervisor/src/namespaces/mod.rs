@@ -25,6 +25,7 @@ pub mod files;
 mod hooks;
 pub mod ipc;
 mod ipc_keys;
+mod node_paths;
 pub mod path_map;
 pub mod resolved_path;
 mod sockets;

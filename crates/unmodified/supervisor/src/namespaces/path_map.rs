@@ -6,20 +6,27 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use splitbrain_container::{RawPath, TreeKind, original_of_link};
+use splitbrain_container::{RawPath, TreeKind, original_of_link, target_in_copy};
 
+use crate::namespaces::node_paths::NodePaths;
 use crate::namespaces::resolved_path::ResolvedPath;
 
 /// The map of a node whose paths are those of the kernel.
-pub static NO_MOUNTS: PathMap =
-    PathMap { mounts: BTreeMap::new(), to_node: BTreeMap::new(), has_marked_links: false, has_unfolded_tree: false };
+pub static NO_MOUNTS: PathMap = PathMap {
+    mounts: BTreeMap::new(),
+    to_node: NodePaths::new(),
+    project: None,
+    has_marked_links: false,
+    has_unfolded_tree: false,
+};
 
 /// The mounts of a node. Of several that contain a path, the innermost applies.
 #[derive(Default)]
 pub struct PathMap {
     mounts: BTreeMap<OsString, PathMount>,
-    /// The node's path for each beginning of a path that the kernel may report.
-    to_node: BTreeMap<OsString, PathBuf>,
+    to_node: NodePaths,
+    /// The original of `{copy}`.
+    pub project: Option<PathBuf>,
     has_marked_links: bool,
     has_unfolded_tree: bool,
 }
@@ -172,11 +179,7 @@ impl PathMap {
     /// Translates a path that the kernel has reported.
     pub fn in_node(&self, path: &Path) -> PathBuf {
         // This drops a slash or a dot at the end.
-        let known = path
-            .components()
-            .as_path()
-            .ancestors()
-            .find_map(|above| Some((above, self.to_node.get(above.as_os_str())?)));
+        let known = path.components().as_path().ancestors().find_map(|above| Some((above, self.to_node.get(above)?)));
         known.map_or_else(|| path.to_owned(), |(above, in_node)| appended(in_node, below(path, above)))
     }
 
@@ -214,13 +217,27 @@ impl PathMap {
 
     /// Lets the open originals at or below a renamed directory follow it.
     pub fn note_renamed(&mut self, from: &Path, to: &Path, is_exchange: bool) {
-        for in_node in self.to_node.values_mut() {
-            if let Ok(rest) = in_node.strip_prefix(from) {
-                *in_node = appended(to, rest);
-            } else if is_exchange && let Ok(rest) = in_node.strip_prefix(to) {
-                *in_node = appended(from, rest);
-            }
+        let moved = |from: &Path, to: &Path| -> Vec<_> {
+            let pairs = self.to_node.below(from);
+            pairs.map(|(in_node, on_host)| (on_host.clone(), appended(to, below(in_node, from)))).collect()
+        };
+        let mut pairs = moved(from, to);
+        if is_exchange {
+            pairs.extend(moved(to, from));
         }
+        for (on_host, in_node) in pairs {
+            self.to_node.insert(on_host, in_node);
+        }
+    }
+
+    /// Returns where a symlink of the project leads from a part of `{copy}` that is not unfolded, if that differs.
+    pub fn target_in_folded_copy(&self, link: &ResolvedPath, target: &Path) -> Option<PathBuf> {
+        let (_, mount) = self.mount_of(&link.in_node)?;
+        let is_in_copy = matches!(mount.role, MountRole::Private | MountRole::Stored);
+        if !is_in_copy || link.on_host.starts_with(&mount.source) {
+            return None;
+        }
+        target_in_copy(&link.on_host, target, self.project.as_ref()?)
     }
 
     /// Returns whether a file can be renamed or linked from one path of the node to another.

@@ -3,9 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use splitbrain_container::{
-    FOLDER_OF_NODES, FileUseWriter, HOME_FOLDER, OwnFiles, PRIVATE_DIRECTORIES, PROJECT_FOLDER, TreeKind,
-};
+use splitbrain_container::{FOLDER_OF_NODES, FileUseWriter, HOME_FOLDER, OwnFiles, PROJECT_FOLDER, TreeKind};
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_os::fixed_modes;
 
@@ -21,6 +19,7 @@ impl Supervisor {
     pub fn use_own_files(&mut self, files: &OwnFiles, nodes: &Path, has_network: bool) -> io::Result<()> {
         let has_user = self.user().is_some();
         let paths = &mut self.redirection.get_or_insert_default().paths;
+        paths.project = Some(files.project.to_path_buf());
         add_trees(paths, files)?;
         for path in &files.shared {
             paths.add(path, PathMount::in_place(path, MountRole::Shared));
@@ -66,8 +65,7 @@ fn add_trees(paths: &mut PathMap, files: &OwnFiles) -> io::Result<()> {
 
 /// Adds the directories below `/run`. Those that are emulated have a row already.
 fn add_fixed_paths(paths: &mut PathMap, files: &OwnFiles, has_user: bool) -> io::Result<()> {
-    let [.., run] = PRIVATE_DIRECTORIES.map(Path::new);
-    for path in [run, Path::new(FOLDER_OF_NODES)] {
+    for path in ["/run", FOLDER_OF_NODES].map(Path::new) {
         if paths.source_at(path).is_none() {
             paths.add(path, PathMount::in_place(path, MountRole::Private));
         }

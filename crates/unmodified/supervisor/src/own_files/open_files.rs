@@ -1,9 +1,10 @@
 //! Follows the originals that processes have open: keeps a change through an fd, such as `fchmod`, away from them, and
 //! tracks their paths in the node.
 
-use std::fs::Metadata;
+use std::fs::{self, Metadata};
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::Path;
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
 
 use nix::libc;
 use rustix::fs::OFlags;
@@ -12,8 +13,9 @@ use splitbrain_disk::HostInode;
 
 use crate::descriptors::fd_link;
 use crate::ids::{Fd, Tid};
-use crate::machine::path_walk::LastLink;
+use crate::machine::path_walk::{LastLink, ResolvedPath};
 use crate::machine::paths::HostPath;
+use crate::own_files::path_uses::{is_copyable, may_change};
 use crate::own_files::state::PathUse;
 use crate::state::Supervisor;
 
@@ -24,10 +26,10 @@ impl Supervisor {
             return Ok(());
         }
         let link = fd_link(tid, fd);
-        let Some(original) = self.original_behind(link.as_ref()) else { return Ok(()) };
+        let Some(original) = self.original_behind(link.as_ref(), usage) else { return Ok(()) };
         let in_node = self.path_in_node(original);
         let refusal = match usage {
-            PathUse::Watch => Ok(()),
+            PathUse::Pin => Ok(()),
             PathUse::Link => Err(Errno::XDEV),
             _ => Err(Errno::ROFS),
         };
@@ -38,6 +40,32 @@ impl Supervisor {
         }
         self.prepare_resolved(&mut path, usage)?;
         if self.is_of_host(&path.on_host) { refusal } else { self.reopen(tid, fd, &path.on_host) }
+    }
+
+    /// Returns the node's path for one such as `/proc/self/fd/3`, if this use would change an original through it.
+    pub(super) fn follow_to_original(
+        &mut self,
+        link: &ResolvedPath,
+        usage: PathUse,
+    ) -> Result<Option<ResolvedPath>, Errno> {
+        let original = may_change(usage).then(|| self.original_behind(&link.on_host, usage)).flatten();
+        let Some(original) = original else { return Ok(None) };
+        let in_node = self.redirection().paths.in_node(&original);
+        let on_host = self.path_on_host(&in_node, LastLink::Keep);
+        // The node may have removed or replaced the file since it has opened it.
+        if !self.is_same_in_node(&link.on_host, &on_host) {
+            return Err(Errno::ROFS);
+        }
+        Ok(Some(ResolvedPath { in_node, on_host, is_redirected: true, ..ResolvedPath::default() }))
+    }
+
+    /// Returns the path of the file behind a link of `/proc`, if it is a file of the host that this use could change.
+    fn original_behind(&self, link: &Path, usage: PathUse) -> Option<PathBuf> {
+        let real = fs::read_link(link).ok().filter(|real| real.is_absolute())?;
+        let file = link.metadata().ok()?;
+        // A FIFO or a socket has only attributes to change. Programs set those of their terminal and of `/dev/null`.
+        let is_affected = is_copyable(&file) || (usage == PathUse::Modify && !file.file_type().is_char_device());
+        (is_affected && file.nlink() > 0 && self.is_of_host(&real)).then_some(real)
     }
 
     /// Lets the open originals at or below a directory follow its rename.

@@ -1,13 +1,15 @@
 //! Decides what must happen before a syscall uses a path: nothing, an unfolding, a copy, or a refusal.
 
+use std::ffi::OsStr;
 use std::fs::{self, Metadata};
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
 
 use nix::libc;
 use rustix::fs::{Access, OFlags, access};
 use rustix::io::Errno;
 use splitbrain_container::{FOLDER_OF_NODES, UseKind};
+use splitbrain_core::base::NodeName;
 
 use crate::action::errno_of;
 use crate::descriptors::fd_link;
@@ -52,9 +54,14 @@ impl Supervisor {
         }
         if self.changed_root(tid).is_some() {
             self.check_use_in_chroot(&path, usage)?;
-        } else if !path.is_of_kernel || may_change(usage) && self.follow_to_original(&mut path) {
-            self.prepare_resolved(&mut path, usage)?;
+            self.check_start_outside_chroot(usage, tid, dirfd, given)?;
+            return Ok(Some(path));
         }
+        if path.is_of_kernel {
+            let Some(original) = self.follow_to_original(&path, usage)? else { return Ok(Some(path)) };
+            path = original;
+        }
+        self.prepare_resolved(&mut path, usage)?;
         Ok(Some(path))
     }
 
@@ -79,29 +86,33 @@ impl Supervisor {
         let mount = paths.mount_of(&path.in_node).map(|(_, mount)| &mount.role);
         let is_shared = mount == Some(&MountRole::Shared) || self.is_beside_data(&path.in_node);
         let is_in_tree = matches!(mount, Some(MountRole::Tree { .. }));
-        let Some(own) = paths.own_path(&path.in_node) else { return self.refuse_changes(path, usage) };
-        let is_own = path.on_host.starts_with(&own);
-        if is_own && !is_shared && !is_in_tree {
-            return Ok(());
-        }
-        if is_in_tree {
+        let own = paths.own_path(&path.in_node).filter(|_| !self.is_beside_nodes(&path.in_node));
+        let Some(own) = own else { return self.refuse_changes(path, usage) };
+        let is_hidden = paths.hides(&path.in_node);
+        // A client shares the project, and so can miss what a server has written there.
+        if is_in_tree || is_shared {
             self.note_use(UseKind::Looked, &path.in_node);
         }
-        if is_own {
-            if matches!(need_of(usage, path), Ok(Need::OwnDirectory | Need::OwnFile(_))) && usage != PathUse::Watch {
-                self.note_change(path, usage, if is_shared { UseKind::ChangedShared } else { UseKind::ChangedOwn });
+        if is_hidden && creates(usage) {
+            make_own(self, path.in_node.parent().unwrap_or(&path.in_node), CopiedContent::All).map_err(errno_of)?;
+        }
+        if path.on_host.starts_with(&own) {
+            if is_shared {
+                self.note_if_changed(path, usage, UseKind::ChangedShared);
+            } else if is_in_tree {
+                self.note_if_changed(path, usage, UseKind::ChangedOwn);
             }
             return Ok(());
         }
         // The host's `/tmp` and `/dev/shm` are never shown as they are, because their entries come and go.
         let is_temporary = self.redirection().paths.is_temporary_directory(&path.in_node);
         match need_of(usage, path)? {
-            Need::Nothing | Need::Identity if is_temporary => self.hold_own(path, &own),
+            Need::Nothing | Need::Identity if is_temporary => self.redirect_to_copy(path, &own),
             Need::Identity if self.redirection().paths.in_node(&path.on_host) != path.in_node => {
                 self.keep_identity(path, &own)
             }
             Need::Nothing | Need::Identity => Ok(()),
-            Need::OwnFile(_) if usage == PathUse::Watch => self.hold_own(path, &own),
+            Need::OwnFile(_) if usage == PathUse::Pin => self.redirect_to_copy(path, &own),
             need @ (Need::OwnDirectory | Need::OwnFile(_)) => {
                 self.prepare_change(path, &own, need, usage)?;
                 if is_in_tree {
@@ -119,7 +130,7 @@ impl Supervisor {
             && self.changed_root(tid).is_none()
             && !path.is_of_kernel
             && self.redirection().paths.own_path(&path.in_node).is_none()
-            && path.on_host.metadata().is_ok_and(|file| is_stored(&file))
+            && path.on_host.metadata().is_ok_and(|file| is_copyable(&file))
     }
 
     /// Copies a directory that is about to become the root of a process. No link leads out of that.
@@ -130,13 +141,21 @@ impl Supervisor {
         copy_all_below(self, &path.in_node).map_err(errno_of)
     }
 
-    /// Returns whether a path is in the directory of all nodes, but in no data directory. `{data}.old` is such a path.
+    /// Returns the part of a path that is in the directory of all nodes.
+    fn in_nodes<'a>(&self, path: &'a Path) -> Option<&'a Path> {
+        let files = self.own_files.as_ref()?;
+        path.strip_prefix(FOLDER_OF_NODES).or(path.strip_prefix(&files.config.nodes)).ok()
+    }
+
+    /// Returns whether a path is in the directory of a node, but not in its data directory, as `{data}.old` is.
     fn is_beside_data(&self, path: &Path) -> bool {
-        let Some(files) = &self.own_files else { return false };
-        let Ok(inside) = path.strip_prefix(FOLDER_OF_NODES).or(path.strip_prefix(&files.config.nodes)) else {
-            return false;
-        };
-        inside.iter().nth(1).is_none_or(|entry| entry != "files" && entry != "data")
+        self.in_nodes(path).is_some_and(|inside| inside.iter().nth(1).is_none_or(|it| it != "files" && it != "data"))
+    }
+
+    /// Returns whether a path is next to the directories of the nodes, where they could exchange files.
+    fn is_beside_nodes(&self, path: &Path) -> bool {
+        let first = self.in_nodes(path).and_then(|inside| inside.iter().next());
+        first.is_some_and(|name| name.to_string_lossy().parse::<NodeName>().is_err())
     }
 
     fn refuse_changes(&mut self, path: &ResolvedPath, usage: PathUse) -> Result<(), Errno> {
@@ -156,38 +175,37 @@ impl Supervisor {
         if path.is_of_kernel || !self.is_of_host(&path.on_host) { Ok(()) } else { self.refuse_changes(path, usage) }
     }
 
+    /// A working directory or a directory fd can stay outside a `chroot`, where the walk does not know the paths.
+    fn check_start_outside_chroot(&self, usage: PathUse, tid: Tid, dirfd: Fd, given: &[u8]) -> Result<(), Errno> {
+        if !may_change(usage) || given.starts_with(b"/") {
+            return Ok(());
+        }
+        let start = fs::read_link(fd_link(tid, dirfd)).map_err(errno_of)?;
+        if self.changed_root(tid).is_some_and(|root| start.starts_with(root)) {
+            return Ok(());
+        }
+        let path = start.join(OsStr::from_bytes(given));
+        let directory = path.parent().and_then(|directory| directory.canonicalize().ok());
+        let is_of_host = directory.into_iter().chain(path.canonicalize()).any(|real| self.is_of_host(&real));
+        if is_of_host { Err(Errno::ROFS) } else { Ok(()) }
+    }
+
     /// Returns whether a path that the kernel has reported is the host's, and not shared.
     pub(super) fn is_of_host(&self, real: &Path) -> bool {
         let paths = &self.redirection().paths;
         paths.own_path(&paths.in_node(real)).is_none_or(|own| !real.starts_with(own))
     }
 
-    /// Turns a path such as `/proc/self/fd/3` into that of its file, if this is an original. Returns whether it is.
-    fn follow_to_original(&mut self, path: &mut ResolvedPath) -> bool {
-        let Some(original) = self.original_behind(&path.on_host) else { return false };
-        let in_node = self.redirection().paths.in_node(&original);
-        let on_host = self.path_on_host(&in_node, LastLink::Keep);
-        *path = ResolvedPath { in_node, on_host, is_redirected: true, ..ResolvedPath::default() };
-        true
-    }
-
-    /// Returns the path of the file behind a link of `/proc`, if it is a file of the host that must not change.
-    pub(super) fn original_behind(&self, link: &Path) -> Option<PathBuf> {
-        let real = fs::read_link(link).ok().filter(|real| real.is_absolute())?;
-        let file = link.metadata().ok()?;
-        (is_stored(&file) && file.nlink() > 0 && self.is_of_host(&real)).then_some(real)
-    }
-
     /// Makes sure that the path which the kernel reports for a file leads back to this path of the node.
     fn keep_identity(&mut self, path: &mut ResolvedPath, own: &Path) -> Result<(), Errno> {
         if path.on_host.is_dir() {
-            return self.hold_own(path, own);
+            return self.redirect_to_copy(path, own);
         }
         self.redirection_mut().paths.prefer(path);
         Ok(())
     }
 
-    fn hold_own(&mut self, path: &mut ResolvedPath, own: &Path) -> Result<(), Errno> {
+    fn redirect_to_copy(&mut self, path: &mut ResolvedPath, own: &Path) -> Result<(), Errno> {
         make_own(self, &path.in_node, CopiedContent::All).map_err(errno_of)?;
         path.redirect_to(own);
         Ok(())
@@ -198,7 +216,7 @@ impl Supervisor {
             // A crash must be able to undo the truncation of a file in `{copy}`.
             let content = if self.disk.is_some() { CopiedContent::All } else { content };
             make_own(self, &path.in_node, content).map_err(errno_of)?;
-            let is_special = path.on_host.symlink_metadata().is_ok_and(|file| !is_stored(&file));
+            let is_special = path.on_host.symlink_metadata().is_ok_and(|file| !is_copyable(&file));
             if is_special && usage == PathUse::Modify {
                 return self.refuse_changes(path, usage);
             }
@@ -208,6 +226,12 @@ impl Supervisor {
         }
         path.redirect_to(own);
         Ok(())
+    }
+
+    fn note_if_changed(&mut self, path: &ResolvedPath, usage: PathUse, kind: UseKind) {
+        if may_change(usage) && matches!(need_of(usage, path), Ok(Need::OwnDirectory | Need::OwnFile(_))) {
+            self.note_change(path, usage, kind);
+        }
     }
 
     fn note_change(&mut self, path: &ResolvedPath, usage: PathUse, kind: UseKind) {
@@ -226,9 +250,9 @@ impl Supervisor {
 }
 
 /// Returns whether a use can change anything, whatever file is at its path.
-fn may_change(usage: PathUse) -> bool {
+pub(super) fn may_change(usage: PathUse) -> bool {
     match usage {
-        PathUse::Look | PathUse::Hold | PathUse::Watch => false,
+        PathUse::Look | PathUse::Hold | PathUse::Pin => false,
         PathUse::Open(flags) => {
             !flags.contains(OFlags::PATH) && flags.intersects(OFlags::ACCMODE | OFlags::CREATE | OFlags::TRUNC)
         }
@@ -286,6 +310,6 @@ fn need_of_open(flags: OFlags, path: &Path, file: &Metadata) -> Result<Need, Err
 }
 
 /// Returns whether a file can be copied, unlike a device, a FIFO or a socket.
-pub(super) fn is_stored(file: &Metadata) -> bool {
+pub(super) fn is_copyable(file: &Metadata) -> bool {
     file.is_file() || file.is_dir() || file.is_symlink()
 }

@@ -32,5 +32,5 @@ pub enum PathUse {
     /// It changes the content or the attributes of the file.
     Modify,
     /// It waits for changes of the file, or locks it. So this must be the file that later changes reach.
-    Watch,
+    Pin,
 }

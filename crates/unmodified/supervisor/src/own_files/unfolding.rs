@@ -12,7 +12,7 @@ use splitbrain_os::tree_copy::{copy_tree, unchanged};
 
 use crate::machine::mounts::{SHARED_MEMORY, TMP};
 use crate::namespaces::path_map::MountRole;
-use crate::own_files::path_uses::is_stored;
+use crate::own_files::path_uses::is_copyable;
 use crate::state::Supervisor;
 
 /// The name of a copy until it is complete. No thread of the node runs meanwhile.
@@ -95,7 +95,7 @@ fn folded_entry<'a>(supervisor: &Supervisor, in_node: &'a Path) -> Option<Folded
 /// Puts the node's own file in the place of the original. After an error the node still sees the original.
 fn replace(supervisor: &mut Supervisor, entry: &FoldedEntry<'_>, content: CopiedContent) -> io::Result<()> {
     let file = entry.original.symlink_metadata()?;
-    if !is_stored(&file) {
+    if !is_copyable(&file) {
         return Ok(());
     }
     let directory = entry.own.parent().expect("the storage is not the root directory");

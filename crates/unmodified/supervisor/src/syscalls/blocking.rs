@@ -49,7 +49,7 @@ pub fn sigtimedwait(
 pub fn flock(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, operation: u64) -> Handled {
     const LOCK_NB: u64 = libc::LOCK_NB as u64;
     // A lock on an original would exclude the other nodes.
-    supervisor.prepare_use_of_fd(call.tid, fd, PathUse::Watch)?;
+    supervisor.prepare_use_of_fd(call.tid, fd, PathUse::Pin)?;
     let waits = (operation & LOCK_NB == 0).then_some(Errno::AGAIN);
     attempt(call.with_arg(1, operation | LOCK_NB), Channel::FileSystem, waits, None)
 }

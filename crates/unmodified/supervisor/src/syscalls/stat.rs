@@ -197,7 +197,7 @@ pub fn change_view(supervisor: &mut Supervisor, call: &Syscall) -> Handled {
     if call.number() == libc::SYS_chroot
         && supervisor.has_emulated_mounts(call.tid)
         && let PathTarget::Host(path) =
-            supervisor.locate_for(PathUse::Watch, call.tid, call, PathArg::FIRST, LastLink::Follow)?
+            supervisor.locate_for(PathUse::Pin, call.tid, call, PathArg::FIRST, LastLink::Follow)?
         && let Some(directory) = path.resolved()
     {
         supervisor.prepare_chroot(directory)?;
