@@ -91,6 +91,23 @@ fn nodes_exchange_files_only_through_a_shared_directory() {
 
 #[needs(ptrace)]
 #[test]
+fn a_client_that_misses_the_file_of_a_server_learns_why() {
+    let failure = run(None, &Project::new(), &Project::new(), "", "exec s1 \"touch port\"\nexec c1 \"cat port\"");
+    assert!(failure.contains("c1 looked for `port`, which s1 has written"), "{failure}");
+}
+
+#[test]
+fn what_only_a_shell_expands_cannot_be_shared() {
+    for path in ["$HOME/a", "~root/a", "*.cov"] {
+        let project = Project::new();
+        let failure = run(None, &project, &Project::new(), &format!("share={path}"), "");
+        assert!(failure.contains(&format!("invalid path `{path}` in `share`")), "{failure}");
+        assert_eq!(project.shell("ls"), "");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
 fn a_difference_from_a_golden_file_names_the_option() {
     let script = |options| {
         format!(

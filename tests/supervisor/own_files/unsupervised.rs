@@ -24,6 +24,22 @@ fn a_lockstep_program_has_its_own_working_directory() {
     }
 }
 
+#[needs(cc, find, grep, sed)]
+#[test]
+fn it_changes_the_attributes_only_of_its_own_files() {
+    for host in HOSTS {
+        let project = project();
+        project.shell("mkdir shared");
+        let describe = || project.shell("find sub -printf '%p %m %T@\\n'");
+        let before = describe();
+        let lines = "chmod -R 700 sub/ || :; touch -d @1 sub/kept || :; chmod 600 state; touch -d @1 state";
+        let script = format!("run \"sh node.sh '{lines}'\" share=shared\ncluster servers=1\nexpect alive all\n");
+        let output = golden(&Run::begin(&mut master(host, &project, &Project::new()), script).end());
+        assert!(output.starts_with("exit code: 0\n"), "{host:?}: {output}");
+        assert_eq!(describe(), before, "{host:?}");
+    }
+}
+
 #[needs(find, grep, sed, namespaces)]
 #[test]
 fn with_namespaces_it_has_its_own_home_and_cannot_write_elsewhere() {
@@ -67,9 +83,12 @@ exec s1 "sh -ec 'for d in . ~ /tmp; do echo 1 > $d/own-new; done; rm -r sub; ! t
 kill s1
 restart s1
 exec s1 "sh -ec 'cat own-new ~/own-new /tmp/own-new; test ! -e sub'" within 60s
-exec s2 "sh -ec 'for d in . ~ /tmp; do test ! -e $d/own-new; done; grep old sub/kept'" within 60s
+exec s2 "sh -ec 'for d in . ~ /tmp; do test ! -e $d/own-new; done; grep old sub/kept; mktemp'" within 60s
 "#;
-    let output = golden(&Run::begin(master(None, &project, &home).args(["--time", "wall"]), script).end());
+    let tmp = Project::new_in("/var/tmp");
+    let output = golden(
+        &Run::begin(master(None, &project, &home).env("TMPDIR", tmp.path()).args(["--time", "wall"]), script).end(),
+    );
     assert!(output.starts_with("exit code: 0\n"), "{output}");
     assert_eq!([&project, &home].map(state_of), before);
 }

@@ -121,7 +121,7 @@ pub fn path_with_programs() -> String {
 }
 
 /// What a master that has ended has left in the folder for temporary files: nothing, unless the run failed; then its
-/// record, which the last line on standard error names. Saved files of the user's may stay too, if they are named.
+/// record, which the last line on standard error names.
 pub fn assert_left(temporary: &Path, output: &Output) {
     let within = |folder: &Path| -> Vec<_> {
         folder.read_dir().expect("our own folder").map(|entry| entry.expect("an entry").path()).collect()

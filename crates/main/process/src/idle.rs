@@ -59,9 +59,9 @@ impl IdleSlot {
         Some(taken.reset_for_next_run())
     }
 
-    /// Puts the process of a node here, unless the next run would find files that it has written.
+    /// Puts the process of a node here, unless the next run would find what it has changed in its files.
     pub fn fill(self, pipes: NodePipes) {
-        if pipes.storage.as_ref().is_some_and(|storage| storage.has_written_files()) {
+        if pipes.storage.as_ref().is_some_and(|storage| storage.has_changed()) {
             return;
         }
         self.nodes.waiting.borrow_mut().insert(self.key, pipes);

@@ -358,6 +358,9 @@ impl Launcher {
         } else {
             self.spawn(command, NodeProcess::Guard, &guard)?
         };
+        if self.idle_slot().is_some() {
+            storage.note_initial_state();
+        }
         pipes.storage = Some(storage);
         Ok(pipes)
     }

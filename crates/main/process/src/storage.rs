@@ -2,7 +2,7 @@
 //! takes it along to the next one.
 
 use std::cell::{OnceCell, Ref, RefCell};
-use std::fs::{self, Metadata, Permissions};
+use std::fs::{self, Permissions};
 use std::io;
 use std::os::fd::{AsRawFd as _, OwnedFd};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -12,7 +12,7 @@ use std::time::SystemTime;
 
 use rustix::process::geteuid;
 use splitbrain_container::{EmulatedMounts, Mirror, NodeNamespaces, OwnFiles, TreeKind};
-use splitbrain_files::{files_below, is_in_cache};
+use splitbrain_files::TreeState;
 use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::TemporaryDirectory;
 
@@ -56,6 +56,8 @@ pub(super) struct NodeStorage {
     volatile: RefCell<Option<TemporaryDirectory>>,
     /// When the node first ran without a supervisor. It may have written any file since then.
     first_start: OnceCell<SystemTime>,
+    /// What its first process has found, if that may be reused by the next run.
+    initial_state: OnceCell<TreeState>,
 }
 
 impl NodeStorage {
@@ -66,6 +68,7 @@ impl NodeStorage {
             mount: RefCell::new(None),
             volatile: RefCell::new(None),
             first_start: OnceCell::new(),
+            initial_state: OnceCell::new(),
         }
     }
 
@@ -137,16 +140,22 @@ impl NodeStorage {
         self.first_start.get().copied()
     }
 
-    /// Returns whether a program without a supervisor has written a file, other than a cache.
-    pub fn has_written_files(&self) -> bool {
-        let mounted =
-            self.mount().as_ref().map(|mount| PathBuf::from(format!("/proc/self/fd/{}/.", mount.as_raw_fd())));
-        let Some(root) = mounted.or_else(|| Some(self.directory.get()?.path().to_owned())) else { return false };
-        files_below(&root).any(|(path, file)| {
-            // A mirror has copies of the files in the working directory.
-            let original = Path::new(path.file_name().unwrap_or_default());
-            !is_in_cache(path.strip_prefix(&root).unwrap_or(&path)) && !is_unchanged_copy(&file, original)
-        })
+    /// Notes the state that a new process without a supervisor finds, before it gets its first message.
+    pub fn note_initial_state(&self) {
+        if let Some(root) = self.root() {
+            self.initial_state.get_or_init(|| TreeState::of(&root));
+        }
+    }
+
+    /// Returns whether the program has changed anything since then, other than a cache.
+    pub fn has_changed(&self) -> bool {
+        self.initial_state.get().zip(self.root()).is_some_and(|(state, root)| state.has_changed(&root))
+    }
+
+    /// Returns this process's path of the changes.
+    fn root(&self) -> Option<PathBuf> {
+        let mounted = self.mount().as_ref().map(|mount| format!("/proc/self/fd/{}/.", mount.as_raw_fd()).into());
+        mounted.or_else(|| Some(self.directory.get()?.path().to_owned()))
     }
 }
 
@@ -157,10 +166,4 @@ impl Drop for NodeStorage {
             let _ = fs::remove_dir(&self.parent);
         }
     }
-}
-
-/// Returns whether a file is as it was when it was copied, with its modification time, from `original`.
-pub(super) fn is_unchanged_copy(copy: &Metadata, original: &Path) -> bool {
-    let Ok(original) = original.symlink_metadata() else { return false };
-    original.len() == copy.len() && original.modified().ok() == copy.modified().ok()
 }

@@ -67,6 +67,12 @@ pub struct GuardConfig {
 }
 
 impl GuardConfig {
+    /// Returns the only paths below which the program may change files, if it has no mounts that see to that.
+    #[must_use]
+    pub fn writable_paths(&self) -> Option<&[RawPath]> {
+        if let Some(FileProtection::WritesOnlyBelow(paths)) = &self.protection { Some(paths) } else { None }
+    }
+
     /// Returns the configuration of a guard without namespaces, which the calling thread starts.
     #[must_use]
     pub fn new(guarded: Guarded) -> Self {

@@ -119,9 +119,15 @@ impl<'r> SurvivorRead<'r> {
 /// Returns whether a file is in a directory for what programs can compute again. Observers need not follow it.
 #[must_use]
 pub fn is_in_cache(path: &Path) -> bool {
+    path.parent().is_some_and(is_cache_path)
+}
+
+/// Returns whether a path is that of such a directory, or leads through one.
+#[must_use]
+pub fn is_cache_path(path: &Path) -> bool {
     let is_cache =
         |name: &str| CACHES.contains(&name.trim_end_matches(char::is_numeric)) || name.starts_with(JVM_COUNTERS);
-    path.parent().is_some_and(|directory| directory.iter().any(|name| is_cache(&name.to_string_lossy())))
+    path.iter().any(|name| is_cache(&name.to_string_lossy()))
 }
 
 fn has_lock_name(path: &Path) -> bool {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_container::{FileUse, PROJECT_FOLDER, UseKind};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::finding::{Code, Finding};
-use splitbrain_files::is_in_cache;
+use splitbrain_files::is_cache_path;
 
 use crate::log_tail::last_lines;
 use crate::process::Processes;
@@ -14,6 +14,8 @@ use crate::process::Processes;
 /// What the C library calls `EROFS`, and the `EACCES` of Landlock.
 const READ_ONLY: &str = "read-only file system";
 const DENIED: &str = "permission denied";
+/// The `EOVERFLOW` of an overlay that cannot copy a file of another user or group.
+const FOREIGN_OWNER: &str = "value too large for defined data type";
 
 /// A node has looked for a file whose latest version only another node has.
 #[derive(Debug, PartialEq, Eq)]
@@ -31,7 +33,7 @@ impl Processes {
             entry.path = for_user(&entry.path);
         }
         // Programs do without the caches that they cannot write.
-        uses.retain(|entry| !is_in_cache(&entry.path.join("_")));
+        uses.retain(|entry| !is_cache_path(&entry.path));
         let refused = uses.iter().rfind(|entry| entry.kind == UseKind::Refused);
         let refusal = refused.map(|entry| self.of_refusal(entry)).or_else(|| self.of_logged_refusal());
         refusal.into_iter().chain(last_missed_file(&uses).map(|missed| self.of_missed_file(&missed))).collect()
@@ -43,7 +45,7 @@ impl Processes {
             "{node} was not allowed to change `{}`, because only {{data}}, the project, the home directory and /tmp are \
              writable; let it write there, or give it your own access with `share={}` on `run`",
             quoted(path),
-            quoted(directory_of(path))
+            share_value(path)
         );
         Finding::new(Code::WriteOutsideNode, message).about(node)
     }
@@ -53,9 +55,9 @@ impl Processes {
         self.storages.iter().find_map(|(node, storage)| {
             let storage = storage.get();
             storage.first_unsupervised_start()?;
-            let error = if storage.mount().is_some() { READ_ONLY } else { DENIED };
+            let errors: &[&str] = if storage.mount().is_some() { &[READ_ONLY, FOREIGN_OWNER] } else { &[DENIED] };
             let lines = last_lines(&self.directory_of(*node).join("log"), 0);
-            lines.iter().find(|line| line.to_lowercase().contains(error))?;
+            let error = errors.iter().find(|error| lines.iter().any(|line| line.to_lowercase().contains(*error)))?;
             let node = self.hosts.services.name_of(*node);
             let message = format!(
                 "{node} has logged `{error}`, and may not change the files of the host; to give it real access to a \
@@ -72,7 +74,7 @@ impl Processes {
             "{reader} looked for `{}`, which {writer} has written, but each node has its own files; if they are meant to \
              exchange files, add `share={}` to `run`",
             quoted(missed.path),
-            quoted(directory_of(missed.path))
+            share_value(missed.path)
         );
         Finding::new(Code::FileOfOtherNode, message).about(reader).about(writer)
     }
@@ -97,8 +99,15 @@ fn for_user(path: &Path) -> PathBuf {
     path.strip_prefix(PROJECT_FOLDER).or(path.strip_prefix(project)).unwrap_or(path).to_owned()
 }
 
-fn directory_of(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+/// Returns the value of `share` that covers a path: its directory, unless that would share the whole host.
+fn share_value(path: &Path) -> String {
+    let shared = match path.parent() {
+        Some(parent) if parent.as_os_str().is_empty() => Path::new("."),
+        Some(parent) if parent != Path::new("/") => parent,
+        _ => path,
+    };
+    let text = quoted(shared);
+    if text.contains(' ') { format!("\"'{text}'\"") } else { text }
 }
 
 fn quoted(path: &Path) -> String {
@@ -109,6 +118,12 @@ fn quoted(path: &Path) -> String {
 mod tests {
     use super::UseKind::{ChangedOwn, ChangedShared, Looked};
     use super::*;
+
+    #[test]
+    fn the_advice_is_one_word_and_never_the_root_directory() {
+        let values = ["a", "a/b", "/data", "/var/log/a", "a b/c"].map(|path| share_value(path.as_ref()));
+        assert_eq!(values, [".", "a", "/data", "/var/log", "\"'a b'\""]);
+    }
 
     #[test]
     fn a_file_is_missed_only_by_a_node_that_cannot_see_its_change() {

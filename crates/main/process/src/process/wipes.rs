@@ -16,7 +16,6 @@ use splitbrain_os::file_content::FileContent;
 use crate::confinement::ScratchDirectory;
 use crate::file_clock::await_file_time;
 use crate::process::{Processes, SHIM_DIRECTORY, absolute};
-use crate::storage::is_unchanged_copy;
 
 /// The last wipe of a server that has run without a supervisor.
 pub(super) struct LastWipe(WipeMonitorConfig);
@@ -115,4 +114,10 @@ pub(super) fn data_files(directory: &ScratchDirectory) -> Vec<PathBuf> {
         (may_be_data && !is_input).then_some(in_node)
     });
     written.collect()
+}
+
+/// Returns whether a file is as it was when it was copied, with its modification time, from `original`.
+fn is_unchanged_copy(copy: &std::fs::Metadata, original: &Path) -> bool {
+    let Ok(original) = original.symlink_metadata() else { return false };
+    original.len() == copy.len() && original.modified().ok() == copy.modified().ok()
 }

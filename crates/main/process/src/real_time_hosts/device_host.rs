@@ -30,6 +30,9 @@ use crate::real_time_hosts::device::NodeNetwork;
 use crate::real_time_hosts::go_flags;
 use crate::real_time_hosts::offload::{VIRTIO_NET_HDR_LEN, segment_packet};
 
+/// These name directories of the host, which a node may be unable to write to.
+const DIRECTORY_VARIABLES: [&str; 4] = ["TMPDIR", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_DATA_HOME"];
+
 /// The most bytes that the device returns at once: a packet with its virtio header.
 const PACKET_BYTES: usize = 65_536 + VIRTIO_NET_HDR_LEN;
 
@@ -106,7 +109,7 @@ impl NetworkDevice for DeviceHost {
             let stdout = capture(stdout_name)?;
             let stderr = if kind == CommandKind::Query { capture(stderr_name)? } else { stdout.try_clone()? };
             let mut command = node_command(&self.executable, std::process::id());
-            for variable in diagnostic_log::VARIABLES {
+            for variable in diagnostic_log::VARIABLES.into_iter().chain(DIRECTORY_VARIABLES) {
                 command.env_remove(variable);
             }
             command.env("GOFLAGS", go_flags::without_test_cache());

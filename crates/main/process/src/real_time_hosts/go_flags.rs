@@ -9,8 +9,7 @@ pub(super) fn without_test_cache() -> String {
 }
 
 fn saved_flags() -> Option<String> {
-    let directory = variable("XDG_CONFIG_HOME").or_else(|| Some(variable("HOME")? + "/.config"));
-    let file = variable("GOENV").or_else(|| Some(directory? + "/go/env"))?;
+    let file = variable("GOENV").or_else(|| Some(variable("HOME")? + "/.config/go/env"))?;
     let settings = fs::read_to_string(file).ok()?;
     settings.lines().rev().find_map(|line| line.strip_prefix("GOFLAGS=")).map(str::to_owned)
 }

@@ -20,7 +20,7 @@ use crate::linux::capabilities::{SERVER_CAPABILITIES, drop_namespace_capabilitie
 use crate::linux::executable::Executable;
 use crate::linux::ipc_keys::remove_listed_objects;
 use crate::linux::namespaces::{enter_own_files, enter_with_storage, start_with_device};
-use crate::linux::syscall_service::{forward_to_guard, serve_program};
+use crate::linux::syscall_service::{forward_to_guard, serve_program, syscalls_for_guard};
 use crate::linux::write_limits::limit_writes;
 use crate::node_namespaces::NodeNamespaces;
 use crate::process_tree::follow_parent;
@@ -68,7 +68,7 @@ pub fn isolating_guard(
 fn start(config: &GuardConfig, words: &[String], node_main: NodeMain) -> io::Result<Pid> {
     let null = open_null()?;
     let guard = i32::try_from(std::process::id()).expect("a process id");
-    let (to_program, to_guard) = config.wipe.is_some().then(UnixStream::pair).transpose()?.unzip();
+    let (to_program, to_guard) = (!syscalls_for_guard(config).is_empty()).then(UnixStream::pair).transpose()?.unzip();
     let ForkResult::Parent { child: process } = fork()? else {
         let Err(error) = become_program(guard, config, words, &null, to_guard, node_main);
         eprintln!("{error}");
@@ -77,8 +77,8 @@ fn start(config: &GuardConfig, words: &[String], node_main: NodeMain) -> io::Res
     // Parent and child both set the group, because it must exist before the child calls `exec` and before the parent
     // sends signals to it. The slower one of them may fail.
     let _ = setpgid(process, process);
-    if let Some((program, wipe)) = to_program.zip(config.wipe.as_ref()) {
-        serve_program(program, wipe)?;
+    if let Some(program) = to_program {
+        serve_program(program, config)?;
     }
     close_stdin_and_stdout(&null)?;
     Ok(process)
@@ -111,10 +111,10 @@ fn become_program(
         // An `ExitCode` does not reveal its number.
         exit((0..=u8::MAX).find(|number| ExitCode::from(*number) == code).map_or(1, i32::from));
     }
-    if let Some((socket, wipe)) = to_guard.zip(config.wipe.as_ref()) {
-        forward_to_guard(&socket, wipe)?;
+    if let Some(socket) = to_guard {
+        forward_to_guard(&socket, config)?;
     }
-    if let Some(FileProtection::WritesOnlyBelow(writable)) = &config.protection {
+    if let Some(writable) = config.writable_paths() {
         limit_writes(writable)?;
     }
     Err(Executable::find(words).exec(|command| command))

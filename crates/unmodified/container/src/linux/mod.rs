@@ -5,13 +5,15 @@
 //!   connections out of that namespace. `ipc_keys.rs` cleans up after a node that has no namespaces.
 //! - `capabilities.rs` drops capabilities and `socket_filter.rs` blocks socket families that would let a program reach
 //!   the host. `host_errors.rs` explains why the host could not isolate it, and `probes.rs` tries whether it can.
-//! - `overlays.rs` gives a program without a supervisor its own files. `write_limits.rs` stands in without namespaces.
+//! - `overlays.rs` gives a program without a supervisor its own files. `write_limits.rs` and
+//!   `attribute_limits.rs` stand in without namespaces.
 //! - `wipe_monitor.rs` watches what a wiped node uses. `syscall_service.rs` passes it the syscalls that
 //!   `stopped_syscalls.rs` stops. `old_files.rs` decides which files are older than the wipe.
 //! - `image_root.rs` makes an image the root directory of a node, and `host_loader.rs` starts `master` from within that.
 //! - `bpf.rs` has the parts of filters.
 //! - `sandbox` runs an untrusted program, for `master grade`.
 
+mod attribute_limits;
 mod bpf;
 mod capabilities;
 mod executable;

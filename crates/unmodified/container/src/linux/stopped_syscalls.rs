@@ -99,13 +99,28 @@ impl<'a> Caller<'a> {
 
     /// Returns this process's path for the arguments at these positions.
     pub fn path(&self, dirfd: Option<usize>, path: usize) -> Option<PathBuf> {
-        let directory = dirfd.map_or(libc::AT_FDCWD, |index| self.argument(index) as i32);
         let path = self.text(path)?;
         Some(match path.strip_prefix("/") {
             Ok(relative) => self.process.join("root").join(relative),
-            Err(_) if directory == libc::AT_FDCWD => self.process.join("cwd").join(path),
-            Err(_) => self.process.join(format!("fd/{directory}")).join(path),
+            Err(_) => self.descriptor(dirfd).join(path),
         })
+    }
+
+    /// Like [`Self::path`], but `/proc/self` and `/dev/fd` are the caller's. Returns `None` for an empty path too.
+    pub fn path_with_own_proc(&self, dirfd: Option<usize>, path: usize) -> Option<PathBuf> {
+        let given = self.text(path).filter(|given| !given.as_os_str().is_empty())?;
+        let own = [("/proc/self", ""), ("/proc/thread-self", ""), ("/dev/fd", "fd")]
+            .into_iter()
+            .find_map(|(link, inside)| Some(self.process.join(inside).join(given.strip_prefix(link).ok()?)));
+        own.or_else(|| self.path(dirfd, path))
+    }
+
+    /// Returns this process's path for the fd at a position. Without one, that is the working directory.
+    pub fn descriptor(&self, index: Option<usize>) -> PathBuf {
+        match index.map_or(libc::AT_FDCWD, |index| self.argument(index) as i32) {
+            libc::AT_FDCWD => self.process.join("cwd"),
+            fd => self.process.join(format!("fd/{fd}")),
+        }
     }
 
     fn text(&self, index: usize) -> Option<PathBuf> {

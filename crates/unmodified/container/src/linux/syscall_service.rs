@@ -1,4 +1,4 @@
-//! Serves the stopped syscalls of programs that have no supervisor, for `wipe_monitor.rs`.
+//! Serves the stopped syscalls of programs that have no supervisor, for `wipe_monitor.rs` and `attribute_limits.rs`.
 //!
 //! The program and each command have their own filter, and send its listener over a socket. It goes to the first process
 //! of a node that has namespaces, and otherwise to the guard. Each listener gets a thread there.
@@ -18,8 +18,10 @@ use rustix::thread::CapabilitySet;
 use splitbrain_sys::{StoppedSyscall, SyscallListener, SyscallReply};
 
 use crate::descriptors::{receive_descriptors, send_descriptors};
+use crate::guard::GuardConfig;
+use crate::linux::attribute_limits::{ATTRIBUTE_SYSCALLS, AttributeLimits};
 use crate::linux::capabilities::{SERVER_CAPABILITIES, keep_capabilities};
-use crate::linux::stopped_syscalls::{Caller, native_number, stop_syscalls};
+use crate::linux::stopped_syscalls::{Caller, SyscallNumbers, native_number, stop_syscalls};
 use crate::linux::wipe_monitor::{WATCHED_SYSCALLS, WipeMonitor};
 use crate::wipe_findings::{WipeFinding, WipeMonitorConfig};
 
@@ -50,18 +52,25 @@ pub(super) fn forward_to_first_process(wipe: Option<&WipeMonitorConfig>) -> io::
     }
 }
 
-/// Starts the thread that serves the program of a guard.
-pub(super) fn serve_program(program: UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
-    let monitor = WipeMonitor::new(wipe.clone());
-    spawn_without_signals(move || serve(&program, &monitor))
+/// Returns the syscalls of its program that a guard must see.
+pub(super) fn syscalls_for_guard(config: &GuardConfig) -> Vec<SyscallNumbers> {
+    let watched = config.wipe.iter().flat_map(|_| WATCHED_SYSCALLS);
+    watched.chain(config.writable_paths().into_iter().flat_map(|_| ATTRIBUTE_SYSCALLS)).collect()
 }
 
-/// Lets the guard see the files that this thread opens, and those of all programs that it starts.
-pub(super) fn forward_to_guard(guard: &UnixStream, wipe: &WipeMonitorConfig) -> io::Result<()> {
+/// Starts the thread that serves the program of a guard.
+pub(super) fn serve_program(program: UnixStream, config: &GuardConfig) -> io::Result<()> {
+    let monitor = config.wipe.clone().map(WipeMonitor::new);
+    let limits = config.writable_paths().map(AttributeLimits::new);
+    spawn_without_signals(move || serve(&program, monitor.as_ref(), limits.as_ref()))
+}
+
+/// Lets the guard decide the [`syscalls_for_guard`] of this thread, and those of all programs that it starts.
+pub(super) fn forward_to_guard(guard: &UnixStream, config: &GuardConfig) -> io::Result<()> {
     set_no_new_privs()?;
-    match stop_syscalls(&WATCHED_SYSCALLS) {
+    match stop_syscalls(&syscalls_for_guard(config)) {
         Ok(listener) => send_descriptors(guard, &[listener.as_fd()], b"-"),
-        Err(_) => wipe.report(&WipeFinding::Unwatched),
+        Err(_) => config.wipe.as_ref().map_or(Ok(()), |wipe| wipe.report(&WipeFinding::Unwatched)),
     }
 }
 
@@ -82,14 +91,14 @@ fn accept_listeners(socket: &UnixListener, monitor: Option<&Arc<WipeMonitor>>) -
         // Without a thread the connection is closed, and the other process fails instead of waiting.
         let _ = thread::Builder::new().spawn(move || {
             connection.write_all(&[u8::from(monitor.is_some())])?;
-            monitor.map_or(Ok(()), |monitor| serve(&connection, &monitor))
+            monitor.map_or(Ok(()), |monitor| serve(&connection, Some(&monitor), None))
         });
     }
     Ok(())
 }
 
 /// Decides the syscalls of one filter, until no process has that filter any more.
-fn serve(connection: &UnixStream, monitor: &WipeMonitor) -> io::Result<()> {
+fn serve(connection: &UnixStream, monitor: Option<&WipeMonitor>, limits: Option<&AttributeLimits>) -> io::Result<()> {
     let (_, mut files) = receive_descriptors(connection, &mut [0])?;
     let Some(listener) = files.pop().map(SyscallListener::from) else { return Ok(()) };
     loop {
@@ -103,12 +112,17 @@ fn serve(connection: &UnixStream, monitor: &WipeMonitor) -> io::Result<()> {
         }
         // Both calls fail only if the syscall has been interrupted, and then nobody waits for its result.
         if let Ok(syscall) = listener.receive() {
-            let _ = listener.reply(&syscall, reply_to(&listener, &syscall, monitor));
+            let _ = listener.reply(&syscall, reply_to(&listener, &syscall, monitor, limits));
         }
     }
 }
 
-fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall, monitor: &WipeMonitor) -> SyscallReply {
+fn reply_to(
+    listener: &SyscallListener,
+    syscall: &StoppedSyscall,
+    monitor: Option<&WipeMonitor>,
+    limits: Option<&AttributeLimits>,
+) -> SyscallReply {
     // Only our own process that starts a command is outside the node's PID namespace.
     if syscall.tid == 0 {
         return SyscallReply::Execute;
@@ -118,6 +132,11 @@ fn reply_to(listener: &SyscallListener, syscall: &StoppedSyscall, monitor: &Wipe
     if caller.is_none() && !listener.is_waiting(syscall) {
         return SyscallReply::Fail(libc::EPERM);
     }
-    native_number(syscall, &WATCHED_SYSCALLS)
-        .map_or(SyscallReply::Execute, |number| monitor.reply_to(number, caller.as_ref()))
+    if let Some((monitor, number)) = monitor.zip(native_number(syscall, &WATCHED_SYSCALLS)) {
+        return monitor.reply_to(number, caller.as_ref());
+    }
+    if let Some((limits, number)) = limits.zip(native_number(syscall, &ATTRIBUTE_SYSCALLS)) {
+        return limits.reply_to(number, caller.as_ref());
+    }
+    SyscallReply::Execute
 }

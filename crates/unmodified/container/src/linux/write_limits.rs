@@ -1,6 +1,6 @@
 //! Keeps a program that has neither a supervisor nor namespaces from changing the host's files, with Landlock.
 //!
-//! Deliberately missing: what Landlock cannot deny, such as `chmod`, and any protection on a kernel without it.
+//! Deliberately missing: any protection on a kernel without it. `attribute_limits.rs` has what Landlock cannot deny.
 
 use std::io;
 

@@ -139,12 +139,16 @@ fn check_without_network(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnosti
     Some(Diagnostic::new(text, place).label("this command does not set `network=ip`").help(help))
 }
 
-/// Refuses the placeholders that only a node can expand.
+/// Refuses what only a node or a shell can expand. It would become the name of a new directory.
 fn check_shared_paths(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
     let node = NodeName::server(1);
-    let path = spec.shared.iter().find(|path| path.is_empty() || fill_in_with_sums(path, node).contains('{'))?;
+    let is_invalid = |path: &&String| {
+        let is_other_home = path.split('/').next().is_some_and(|first| first.starts_with('~') && first != "~");
+        path.is_empty() || is_other_home || fill_in_with_sums(path, node).contains(['{', '$', '*'])
+    };
+    let path = spec.shared.iter().find(is_invalid)?;
     let error = Diagnostic::new(format!("invalid path `{path}` in `share`"), place).label("in this command");
-    Some(error.help("name a file or directory of the host; only `{name}` and `{id}` are expanded"))
+    Some(error.help("name a file or directory of the host; only `~/`, `{name}` and `{id}` are expanded"))
 }
 
 fn check_hostnames(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
