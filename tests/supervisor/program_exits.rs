@@ -82,7 +82,7 @@ fn output_in_both_times_after(script: &str, normalize: fn(String) -> String) -> 
 #[test]
 #[ignore = "slow"]
 fn stopped_host_refuses_connections_and_killed_host_is_silent() {
-    let script = r#"run "python3 serve.py" network=ip port=80
+    let script = r#"run "python3 serve.py" network=ip port=80 share=.
 cluster servers=1 clients=2
 async kept = exec c2 "python3 ask.py s1 stay" within 120s
 expect exec c1 "cat keeps" == one within 60s

@@ -12,7 +12,7 @@ for m in map(json.loads, sys.stdin):
 ";
 
 fn run(command: &str, rest: &str) -> Outcome {
-    let script = format!("run \"{command}\"\njoinServer 1\n{rest}\n");
+    let script = format!("run \"{command}\" share=marks\njoinServer 1\n{rest}\n");
     master(&open_project(&[("correct.py", CORRECT), ("script.txt", &script)]), &["--time", "wall", "script.txt"])
 }
 
@@ -35,6 +35,6 @@ fn a_program_that_starts_passes() {
 #[ignore = "slow"]
 fn a_program_that_stays_silent_is_named() {
     // Only the first start, which finds out that the program does not know lockstep, answers.
-    let outcome = run("sh -c 'mkdir started && exec python3 correct.py; sleep 60'", "");
+    let outcome = run("sh -c 'mkdir marks/started && exec python3 correct.py; sleep 60'", "");
     assert!(outcome.code == Some(0) && outcome.text.contains("without a response to `init` from s1"), "{outcome:?}");
 }
