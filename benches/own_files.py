@@ -77,8 +77,11 @@ def compare_builds(before: Path, master: Path, project: Path, rounds: int) -> No
         if shutil.which(program):
             compare(f"start of {program}", Run(before, project, script), Run(master, project, script), rounds)
     if shutil.which("etcd"):
-        suite = ("test", "--suite", "consensus", "--system", str(CHECKOUT / "examples/systems/etcd.txt"))
-        compare("the suite on etcd", Run(before, project, "", suite), Run(master, project, "", suite), 1)
+        Run(master, project, "", ("init", "--suite", "consensus")).cpu_seconds()
+        # etcd does not make all of these promises.
+        shutil.rmtree(project / "scripts/consensus/stronger")
+        suite = ("test", "--system", str(CHECKOUT / "examples/systems/etcd.txt"))
+        compare("the suite on etcd", Run(before, project, "", suite), Run(master, project, "", suite), 3)
 
 
 def main() -> None:
