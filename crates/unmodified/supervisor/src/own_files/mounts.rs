@@ -10,8 +10,7 @@ use splitbrain_os::fixed_modes;
 use crate::machine::mounts::TMP;
 use crate::namespaces::files::assign_to_mount;
 use crate::namespaces::path_map::{MountRole, PathMap, PathMount};
-use crate::own_files::shared_files::SharedChanges;
-use crate::own_files::state::OwnFilesState;
+use crate::own_files::state::{OwnFilesState, SharedChanges};
 use crate::state::Supervisor;
 
 impl Supervisor {

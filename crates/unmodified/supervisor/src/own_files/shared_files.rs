@@ -1,24 +1,16 @@
 //! Shows a node the files that another node has really created, as a client does, in a directory that it has unfolded.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::{fs, io};
 
 use splitbrain_container::{FileUse, OwnFiles, UseKind, link_to_original};
 
+use crate::own_files::state::SharedChanges;
 use crate::state::Supervisor;
 
 /// The file in the storage that says how much of the log of file uses the node has applied. Otherwise a restart would
 /// bring back the files that it has removed since.
 const APPLIED: &str = "applied-uses";
-
-/// How far a node has read the log of file uses.
-pub struct SharedChanges {
-    /// This process's path of the directory of all nodes.
-    nodes: PathBuf,
-    offset: u64,
-    /// Only one node is in a step at a time, so one read in each step is enough.
-    pub(super) is_current: bool,
-}
 
 impl SharedChanges {
     pub(super) fn new(files: &OwnFiles, nodes: &Path) -> Self {

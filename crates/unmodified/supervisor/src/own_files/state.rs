@@ -1,15 +1,24 @@
 //! What the supervisor keeps about a node's own files, besides its `PathMap`.
 
+use std::path::PathBuf;
+
 use rustix::fs::OFlags;
 use splitbrain_container::{FileUseWriter, OwnFiles};
-
-use crate::own_files::shared_files::SharedChanges;
 
 /// The own files of a node.
 pub struct OwnFilesState {
     pub config: OwnFiles,
     pub uses: FileUseWriter,
     pub shared_changes: SharedChanges,
+}
+
+/// How far a node has read the log of file uses.
+pub struct SharedChanges {
+    /// This process's path of the directory of all nodes.
+    pub(super) nodes: PathBuf,
+    pub(super) offset: u64,
+    /// Only one node is in a step at a time, so one read in each step is enough.
+    pub(super) is_current: bool,
 }
 
 /// What a syscall does with a path.
