@@ -90,3 +90,10 @@ fn a_link_deep_in_the_copy_leads_to_the_copy() {
         assert_harmless(host, &project, "folder={copy}", "sh -ec 'echo new > a/b/link; grep new kept'");
     }
 }
+
+#[needs(find, ptrace, python3)]
+#[test]
+fn a_directory_that_cannot_be_searched_still_lists_its_names() {
+    let program = "import os\nos.makedirs('a/b')\nos.chmod('a', 0o400)\nassert os.listdir('a') == ['b']\n";
+    assert_harmless(None, &Project::with_files(&[("a.py", program)]), "user=app", "python3 a.py");
+}

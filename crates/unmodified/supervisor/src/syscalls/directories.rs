@@ -2,6 +2,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, DirEntry, Metadata};
+use std::io::ErrorKind;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::os::unix::fs::{DirEntryExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
@@ -170,6 +171,7 @@ fn list_host_directory(
     }
     entries.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
     let mut listing = vec![describe_entry(&mut supervisor.inodes, ".".into(), &own)];
+    let own_number = listing[0].number;
     if in_node.and_then(Path::parent) == Some(Path::new(FOLDER_OF_NODES)) {
         entries.retain(|(name, _)| name != EmulatedMounts::DIRECTORY);
     }
@@ -178,13 +180,20 @@ fn list_host_directory(
     for (name, entry) in entries {
         // Some runtimes list the same directories for each module that they load.
         let is_file = entry.file_type().is_ok_and(|kind| kind.is_file());
-        listing.extend(match supervisor.inodes.known_number(HostInode { device: own.dev(), inode: entry.ino() }) {
+        let known = supervisor.inodes.known_number(HostInode { device: own.dev(), inode: entry.ino() });
+        listing.extend(match known {
             Some(number) if is_file => Some(DirectoryEntry { name: name.into_vec(), number, mode: libc::S_IFREG }),
             _ => {
                 let mounted = through_mounts(supervisor, in_node.map(|it| it.join(&name)).as_deref());
-                // The original of a marked link may be gone.
-                let file = mounted.map_or_else(|| entry.metadata(), |path| path.symlink_metadata()).ok();
-                file.map(|file| describe_entry(&mut supervisor.inodes, name, &file))
+                match mounted.map_or_else(|| entry.metadata(), |path| path.symlink_metadata()) {
+                    Ok(file) => Some(describe_entry(&mut supervisor.inodes, name, &file)),
+                    // A directory that may be read but not searched still has its names. Their type is `DT_UNKNOWN`.
+                    Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                        Some(DirectoryEntry { name: name.into_vec(), number: known.unwrap_or(own_number), mode: 0 })
+                    }
+                    // The original of a marked link may be gone.
+                    Err(_) => None,
+                }
             }
         });
     }
