@@ -26,10 +26,11 @@ def system_file(kind: str, store: str, switches: list[str]) -> str:
     """The servers write their records to the directory `records`."""
     arguments = " ".join([store, "records", *switches])
     if kind == NODE_PROTOCOL:
-        return f'run "{python("server.py")} {arguments}" agreement {store}\n'
+        return f'run "{python("server.py")} {arguments}" agreement {store} share=records\n'
     server = f"{python('socket_server.py')} {{name}} {{servers:NAME}} {{data}} {arguments}"
     options, lines = describe(kind, store == "consensus")
-    return "".join(f"{line}\n" for line in [f'run "{server}" agreement {store} port=7000 {" ".join(options)}', *lines])
+    run = f'run "{server}" agreement {store} share=records port=7000 {" ".join(options)}'
+    return "".join(f"{line}\n" for line in [run, *lines])
 
 
 def describe(kind: str, is_consensus: bool) -> tuple[list[str], list[str]]:

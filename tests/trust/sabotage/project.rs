@@ -50,6 +50,13 @@ pub fn has_bug_shown(project: &Project) -> bool {
     fs::read_to_string(witness(project)).unwrap().lines().any(|line| line == "shown")
 }
 
+/// Lets the program of a script write to the witness file.
+pub fn with_shared_witness(project: &Project, script: &str) -> String {
+    let option = format!(" share=\"'{}'\"", witness(project).display());
+    let line = |line: &str| [line, if line.starts_with("run \"./twin") { &option } else { "" }, "\n"].concat();
+    script.lines().map(line).collect()
+}
+
 fn witness(project: &Project) -> PathBuf {
     project.join("witness")
 }

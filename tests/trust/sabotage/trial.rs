@@ -6,7 +6,7 @@ use std::fs;
 use serde_json::Value as Json;
 
 use super::changes::INCLUDED_FILE;
-use super::project::{create_project, has_bug_shown, master, resolve, select_bug};
+use super::project::{create_project, has_bug_shown, master, resolve, select_bug, with_shared_witness};
 use super::subcommands::{OUT, Subcommand, Twin};
 use super::subjects::Program;
 use super::variants::Variant;
@@ -107,9 +107,9 @@ impl Trial {
 /// Writes the files of the script, and returns its path.
 fn write_script(project: &Project, variant: &Variant) -> &'static str {
     let lines = "../scripts/subject.txt";
-    project.write(resolve(project, lines), variant.script.text());
+    project.write(resolve(project, lines), with_shared_witness(project, &variant.script.text()));
     if let Some(included) = &variant.script.included {
-        project.write(resolve(project, &format!("../scripts/{INCLUDED_FILE}")), included);
+        project.write(resolve(project, &format!("../scripts/{INCLUDED_FILE}")), with_shared_witness(project, included));
     }
     if !variant.script.is_yaml {
         return lines;

@@ -22,7 +22,7 @@ pub fn shows(bug: &str) -> bool {
     has(bug)
 }
 
-/// Appends a line to the witness file. Both twins do so, lest a warning about the file fail only the broken one.
+/// Appends a line to the witness file. Both twins do so, lest the write itself affect only the broken one.
 pub fn note(word: &str) {
     let mut witness = File::options().append(true).open(&CONFIGURATION[1]).unwrap();
     witness.write_all(format!("{word}\n").as_bytes()).unwrap();
