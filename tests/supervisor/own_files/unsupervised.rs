@@ -24,6 +24,17 @@ fn a_lockstep_program_has_its_own_working_directory() {
     }
 }
 
+#[needs(grep, sed)]
+#[test]
+fn a_replay_shares_what_the_run_did() {
+    let (project, home) = (project(), Project::new());
+    let script = "run \"sh node.sh\" share=shared\ncluster servers=1\n";
+    Run::begin(master(None, &project, &home).args(["--out", "out"]), script).end();
+    let output = golden(&master(None, &project, &home).args(["replay", "out"]).output().unwrap());
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
+    assert_eq!(project.read("shared/names"), "s1\ns1\n");
+}
+
 #[needs(cc, find, grep, sed)]
 #[test]
 fn it_changes_the_attributes_only_of_its_own_files() {

@@ -334,7 +334,9 @@ impl ServerProgram {
     pub(super) fn as_run_by(&self, kind: NodeKind) -> NodeProgram<'_> {
         match self {
             Self::Protocol(protocol) if kind.is_server() => NodeProgram::Protocol(protocol.name),
-            Self::User(spec) if !spec.words_of(kind).is_empty() => NodeProgram::Command(spec.words_of(kind)),
+            Self::User(spec) if !spec.words_of(kind).is_empty() => {
+                NodeProgram::Command { words: spec.words_of(kind), shared: &spec.shared }
+            }
             Self::Protocol(_) | Self::User(_) => NodeProgram::Session(self.protocol_of_clients()),
         }
     }

@@ -387,7 +387,7 @@ impl Observer for History {
                 }
                 match program {
                     NodeProgram::Protocol(_) => self.builtin_servers.insert(*node),
-                    NodeProgram::Command(_) | NodeProgram::Session(_) => self.builtin_servers.remove(node),
+                    NodeProgram::Command { .. } | NodeProgram::Session(_) => self.builtin_servers.remove(node),
                 };
                 Ok(())
             }

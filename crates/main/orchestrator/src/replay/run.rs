@@ -61,14 +61,14 @@ pub(super) fn replay_run(
             return Err(ReplayStop::Early(reason));
         }
         let unsound = |reason: &str| ReplayStop::Unsound { event, reason: reason.to_owned() };
-        if let SavedNodeEvent::Started { protocol, run, revision } = what {
+        if let SavedNodeEvent::Started { protocol, run, share, revision } = what {
             let new = || ReplayedNode { files: spawner.files(name), ..ReplayedNode::default() };
             let node = nodes.entry(name).or_insert_with(new);
             node.is_skipped = !selection.includes(name, run.is_some());
             // A user program must get the very line that it got in the run.
             node.revision = if run.is_none() { revision.unwrap_or(assumed) } else { Revision::default() };
             node.is_revision_assumed = name.is_server() && run.is_none() && revision.is_none();
-            let program = program_of(protocol, run, spawner).ok_or_else(|| unsound("unknown protocol"))?;
+            let program = program_of(protocol, run, share, spawner).ok_or_else(|| unsound("unknown protocol"))?;
             // The node starts at its first step: a program with a network of its own takes none, and must not run here.
             node.program = Some(program);
             node.steps = 0;
@@ -164,9 +164,14 @@ fn check_all_replayed(nodes: &BTreeMap<NodeName, ReplayedNode>, ending: &Ending,
     Ok(())
 }
 
-fn program_of(protocol: Option<String>, run: Option<Vec<String>>, spawner: &dyn Spawner) -> Option<ServerProgram> {
+fn program_of(
+    protocol: Option<String>,
+    run: Option<Vec<String>>,
+    shared: Vec<String>,
+    spawner: &dyn Spawner,
+) -> Option<ServerProgram> {
     match (protocol, run) {
-        (_, Some(words)) => Some(ServerProgram::User(NodeSpec { words, ..NodeSpec::default() }.into())),
+        (_, Some(words)) => Some(ServerProgram::User(NodeSpec { words, shared, ..NodeSpec::default() }.into())),
         (Some(name), None) => spawner.protocol_named(&name).map(ServerProgram::Protocol),
         // The node is a client. Clients do not depend on the protocol of the servers.
         (None, None) => Some(ServerProgram::default()),

@@ -388,7 +388,9 @@ impl NodeEvent<'_> {
                     NodeProgram::Session(None) => visitor,
                     NodeProgram::Session(Some(name)) => visitor.saved("protocol", name),
                     NodeProgram::Protocol(name) => visitor.saved("protocol", name).saved("revision", Revision::Latest),
-                    NodeProgram::Command(words) => visitor.saved("run", words),
+                    NodeProgram::Command { words, shared } => {
+                        visitor.saved("run", words).saved_if(!shared.is_empty(), "share", shared)
+                    }
                 }
             }
             Self::Died { death, losses, files, received, unsent } => {
@@ -518,8 +520,13 @@ pub enum NodeProgram<'a> {
     Session(Option<&'a str>),
     /// A server with this protocol, which comes with splitbrain.
     Protocol(&'a str),
-    /// A program of the user's, as the words of its command line.
-    Command(&'a [String]),
+    /// A program of the user's.
+    Command {
+        /// Its command line.
+        words: &'a [String],
+        /// The paths of its option `share`.
+        shared: &'a [String],
+    },
 }
 
 /// The way in which a node dies.

@@ -217,6 +217,8 @@ pub enum SavedNodeEvent<'a> {
         protocol: Option<String>,
         /// The command line of the program that the node runs, if it is one of the user's.
         run: Option<Vec<String>>,
+        /// The paths to which that program has real access.
+        share: Vec<String>,
         /// The rules of the protocol, if the node is a server that comes with splitbrain, and the trace names them.
         revision: Option<Revision>,
     },
@@ -272,6 +274,8 @@ struct Line<'a> {
     node: Option<NodeName>,
     protocol: Option<String>,
     run: Option<Vec<String>>,
+    #[serde(default)]
+    share: Vec<String>,
     revision: Option<Revision>,
     #[serde(borrow)]
     line: Option<&'a RawValue>,
@@ -435,12 +439,12 @@ impl<'r> SavedTrace<'r> {
     fn read_event(&self) -> serde_json::Result<SavedEvent<'_>> {
         let missing = serde_json::Error::missing_field;
         let fields: Line<'_> = serde_json::from_str(&self.text)?;
-        let Line { event, kind, node, protocol, run, revision, line, outputs, after, files, file, .. } = fields;
+        let Line { event, kind, node, protocol, run, share, revision, line, outputs, after, files, file, .. } = fields;
         let line = || line.map(RawValue::get).ok_or_else(|| missing("line"));
         let outputs = outputs.map(|outputs| outputs.into_iter().map(RawValue::get).collect());
         let what = match kind {
             "started" if self.recorded.is_some() => SavedNodeEvent::StartedByHand(serde_json::from_str(&self.text)?),
-            "started" => SavedNodeEvent::Started { protocol, run, revision },
+            "started" => SavedNodeEvent::Started { protocol, run, share, revision },
             "step" => {
                 SavedNodeEvent::Step { line: line()?, outputs: outputs.unwrap_or_default(), backlog: fields.backlog }
             }

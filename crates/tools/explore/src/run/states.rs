@@ -132,7 +132,7 @@ impl Servers {
             NodeEvent::Step { changes, .. } => return server.change(changes),
             NodeEvent::Started { program, .. } => {
                 server.life = Life::Runs;
-                server.runs_user_program = matches!(program, NodeProgram::Command(_));
+                server.runs_user_program = matches!(program, NodeProgram::Command { .. });
             }
             NodeEvent::Died { losses, .. } => {
                 server.life = Life::Down;

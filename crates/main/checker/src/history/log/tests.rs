@@ -173,7 +173,7 @@ fn retried_cas_mismatch_is_definite_on_builtin_servers() {
     let cases = [
         (NodeProgram::Protocol("raft"), ErrorCode::PRECONDITION_FAILED),
         (NodeProgram::Protocol("raft"), ErrorCode::TEMPORARILY_UNAVAILABLE),
-        (NodeProgram::Command(&[]), ErrorCode::PRECONDITION_FAILED),
+        (NodeProgram::Command { words: &[], shared: &[] }, ErrorCode::PRECONDITION_FAILED),
     ];
     assert_eq!(cases.map(ended), ["fail", "info", "info"]);
 }
