@@ -14,6 +14,10 @@ public class Loops {
         long start = System.currentTimeMillis();
         Map<String, Callable<Boolean>> polls = Map.of(
             "clock", () -> System.currentTimeMillis() >= start + amount * 1000,
+            "print", () -> {
+                System.out.println("waiting");
+                return System.currentTimeMillis() >= start + amount * 1000;
+            },
             "exists", () -> new File("stop").exists(),
             "tail", () -> content.read() >= 0,
             "reopen", () -> Files.readAllBytes(Path.of("content")).length > 0);

@@ -41,10 +41,27 @@ static int by_yield(void) {
   return by_clock();
 }
 
+static int by_print(void) {
+  puts("waiting");
+  return by_clock();
+}
+
+static int by_count(void) {
+  static long attempts;
+  printf("attempt %ld\n", attempts++);
+  fflush(stdout);
+  return by_clock();
+}
+
+static int by_nap(void) {
+  usleep(1);
+  return by_clock();
+}
+
 // Takes three arguments for each loop.
 int main(int count, char **arguments) {
-  const char *names[] = {"clock", "exists", "either", "tail", "reopen", "poll", "yield"};
-  int (*polls[])(void) = {by_clock, by_exists, by_either, by_tail, by_reopen, by_poll, by_yield};
+  const char *names[] = {"clock", "exists", "either", "tail", "reopen", "poll", "yield", "print", "count", "nap"};
+  int (*polls[])(void) = {by_clock, by_exists, by_either, by_tail, by_reopen, by_poll, by_yield, by_print, by_count, by_nap};
   content = open("content", O_RDONLY);
   // Single steps must leave SIGTRAP blocked.
   sigset_t signals;

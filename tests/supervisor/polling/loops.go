@@ -23,6 +23,10 @@ func main() {
 			length, _ := content.Read(buffer)
 			return length > 0
 		},
+		"print": func() bool {
+			fmt.Println("waiting")
+			return time.Since(start) >= time.Duration(amount)*time.Second
+		},
 		"reopen": func() bool {
 			bytes, _ := os.ReadFile("content")
 			return len(bytes) > 0

@@ -1,8 +1,4 @@
-//! The node's virtual clock, and the throttle for programs that busy-wait.
-//!
-//! Computing takes no virtual time, so a loop that polls until some time has passed would never
-//! end. The clock counts polls, and from a threshold on it tells the caller to block the thread for
-//! a pause that keeps growing. It touches no tracee.
+//! The node's virtual clock. It touches no tracee.
 
 use rustix::io::Errno;
 use splitbrain_core::base::{Date, NodeDate, Time};
@@ -10,10 +6,8 @@ use splitbrain_os::diagnostic_log;
 
 use crate::abi::Timespec;
 use crate::time::{ClockId, MICROSECOND, MILLISECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
-use crate::vdso::VdsoClock;
+use crate::vdso::{READS_PER_INSTANT, VdsoClock};
 
-/// How many empty polls, or reads of the clock, are free before they count as busy-waiting.
-const FREE_POLLS: u64 = 1_000;
 /// Each node gets its own 40 ns of a microsecond, so timestamps differ.
 const NANOSECONDS_PER_NODE: Nanoseconds = 40;
 
@@ -33,22 +27,8 @@ pub(crate) struct Clock {
     node_offset: Nanoseconds,
     /// The last value of the CPU's counter.
     counter: u64,
-    pub polls: PollCounts,
     /// Whether each read takes time, under the option `cost`.
     pub has_cost: bool,
-}
-
-/// The counters that detect busy-waiting.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct PollCounts {
-    /// Empty polls since a thread last blocked.
-    empty_polls: u64,
-    /// Calls of `sched_yield` since a thread last blocked or did visible work.
-    yields: u64,
-    /// How often reading the clock has been throttled since a thread last blocked.
-    throttled_reads: u32,
-    /// How often threads have blocked, not counting the pauses of the throttle.
-    blocks: u64,
 }
 
 impl Clock {
@@ -144,7 +124,6 @@ impl Clock {
 
     /// Returns the next value of the CPU's counter, which runs at 2 GHz and never repeats.
     pub fn tick_counter(&mut self) -> u64 {
-        self.polls.empty_polls += 1;
         self.counter = (self.counter + 1).max(self.now * 2);
         self.counter
     }
@@ -158,70 +137,12 @@ impl Clock {
         VdsoClock {
             now: self.now,
             reads: 0,
-            max_reads: FREE_POLLS,
+            max_reads: READS_PER_INSTANT,
             next_sample: u64::MAX,
             node_offset: self.node_offset,
-            blocks: self.polls.blocks,
             date_origin: self.date_origin,
             has_cost: self.has_cost,
         }
-    }
-
-    /// Counts a read of the clock by a process. Returns until when to throttle the thread, if so.
-    pub fn count_read(&mut self, vdso: &mut VdsoClock) -> Option<Nanoseconds> {
-        vdso.reads += 1;
-        if vdso.reads <= vdso.max_reads {
-            return None;
-        }
-        if vdso.blocks != self.polls.blocks {
-            // Threads have blocked in between, so the program is working, not spinning.
-            (vdso.max_reads, vdso.blocks) = (vdso.reads + FREE_POLLS, self.polls.blocks);
-            return None;
-        }
-        // A real machine needs at least 30 µs for the free reads.
-        let pause = (32 * MICROSECOND) << (self.polls.throttled_reads / 8).min(6);
-        self.polls.throttled_reads += 1;
-        Some(self.now + pause)
-    }
-
-    /// Counts polls that found nothing. Returns until when to throttle the thread, if so.
-    pub fn count_empty_polls(&mut self, count: u64) -> Option<Nanoseconds> {
-        self.polls.empty_polls += count;
-        self.pause_after(self.polls.empty_polls)
-    }
-
-    /// Returns whether so many more empty polls would cause no pause.
-    pub fn has_free_polls(&self, count: u64) -> bool {
-        self.polls.empty_polls + count <= FREE_POLLS
-    }
-
-    /// Counts a `sched_yield`. Returns until when to throttle the thread, if so.
-    pub fn count_yield(&mut self) -> Option<Nanoseconds> {
-        /// A yield is a much stronger sign of busy-waiting than an empty poll.
-        const POLLS_PER_YIELD: u64 = 50;
-        self.polls.yields += 1;
-        self.pause_after(self.polls.yields * POLLS_PER_YIELD)
-    }
-
-    pub fn forget_yields(&mut self) {
-        self.polls.yields = 0;
-    }
-
-    fn pause_after(&self, polls: u64) -> Option<Nanoseconds> {
-        let excess = polls.saturating_sub(FREE_POLLS);
-        // The pause grows from 1 µs to 2 ms, which bounds how far a timed loop overshoots.
-        (excess > 0).then(|| self.now + (MICROSECOND << (excess / 8).min(11)))
-    }
-
-    /// Records that a thread has blocked, which shows that the program is not busy-waiting.
-    pub fn count_block(&mut self) {
-        (self.polls.empty_polls, self.polls.yields, self.polls.throttled_reads) = (0, 0, 0);
-        self.polls.blocks += 1;
-    }
-
-    /// Forgets the polls and counter reads of the launcher, which must not affect the program.
-    pub fn reset_counts(&mut self) {
-        (self.polls.empty_polls, self.polls.throttled_reads, self.counter) = (0, 0, 0);
     }
 }
 
@@ -323,39 +244,6 @@ mod tests {
             assert_eq!(clock.read(ClockId::REALTIME), shown * SECOND);
         }
         assert_eq!([clock.read(ClockId::MONOTONIC), clock.start_date()], [1_001 * SECOND, 31_536_000 * SECOND]);
-    }
-
-    #[test]
-    fn empty_polls_are_throttled_more_and_more_until_a_thread_blocks() {
-        let mut clock = Clock::new(0);
-        assert_eq!(clock.count_empty_polls(FREE_POLLS), None);
-        assert_eq!(clock.count_empty_polls(1), Some(MICROSECOND));
-        assert_eq!(clock.count_empty_polls(8), Some(2 * MICROSECOND));
-        assert_eq!(clock.count_empty_polls(1_000), Some(2_048 * MICROSECOND));
-        clock.count_block();
-        assert_eq!(clock.count_empty_polls(1), None);
-    }
-
-    #[test]
-    fn reads_are_throttled_unless_a_thread_has_blocked_in_between() {
-        let mut clock = Clock::new(0);
-        let mut vdso = clock.for_vdso();
-        assert!((0..FREE_POLLS).all(|_| clock.count_read(&mut vdso).is_none()));
-        assert_eq!(clock.count_read(&mut vdso), Some(32 * MICROSECOND));
-        clock.count_block();
-        assert!((0..=FREE_POLLS).all(|_| clock.count_read(&mut vdso).is_none()));
-        assert!(clock.count_read(&mut vdso).is_some());
-    }
-
-    #[test]
-    fn a_retry_in_vain_does_not_shorten_the_pauses_of_reads() {
-        let mut clock = Clock::new(0);
-        let mut vdso = clock.for_vdso();
-        assert_eq!((0..2 * FREE_POLLS).filter_map(|_| clock.count_read(&mut vdso)).max(), Some(2_048 * MICROSECOND));
-        let counts = clock.polls;
-        clock.count_block();
-        clock.polls = counts;
-        assert_eq!(clock.count_read(&mut vdso), Some(2_048 * MICROSECOND));
     }
 
     #[test]

@@ -46,9 +46,6 @@ impl Supervisor {
         let is_go = is_go(format!("/proc/{pid}/exe").as_ref());
         let go_flag = if is_go { flag_index(pid) } else { None };
         let scratch = self.prepare_stack(leader, &memory, go_flag)?;
-        if self.program.pid == Some(pid) {
-            self.clock.reset_counts();
-        }
         let has_stdin = || fs::metadata(format!("/proc/{pid}/fd/0")).is_ok_and(|stdin| self.streams.is_stdin(&stdin));
         if self.network.is_none() && has_stdin() {
             // Go waits for a nonblocking stdin with epoll, so its reads need no ptrace stop.

@@ -14,7 +14,7 @@ use crate::time::Nanoseconds;
 
 impl Supervisor {
     /// Returns the registers after the instruction at which a thread has got `SIGSEGV`, if that is one of
-    /// the trapped ones, and until when the thread has to pause. Any other fault is the program's own.
+    /// the trapped ones, and how long the thread has to pause. Any other fault is the program's own.
     pub fn emulate_instruction(&mut self, tid: Tid) -> io::Result<Option<(Registers, Option<Nanoseconds>)>> {
         let (before, process) = (Registers::of(tid)?, self.tasks.process_of(tid));
         let Some(instruction) = TrappedInstruction::at(&process.memory, before.pc()) else { return Ok(None) };
@@ -23,7 +23,7 @@ impl Supervisor {
         let after = instruction.emulate(before, || {
             // The launcher reads the counter an unpredictable number of times, which must leave no trace.
             let counter = if has_execed { self.clock.tick_counter() } else { self.clock.last_counter() };
-            pause = if has_execed { self.pace_counter_polling(tid, &before).max(self.end_of_cost()) } else { None };
+            pause = if has_execed { self.pace_counter_read(tid, &before).max(self.cost_of_call()) } else { None };
             self.count_stop(tid, STOP_COST);
             counter
         });

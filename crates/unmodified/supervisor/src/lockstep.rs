@@ -112,7 +112,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             debugger.begin_step(step);
         }
         if src != CLOCK {
-            supervisor.wake_syscall_loops();
+            supervisor.wake_pollers();
         }
         if !supervisor.finish_early_message(src, body) {
             if supervisor.network.is_some() {

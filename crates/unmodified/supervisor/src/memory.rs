@@ -8,8 +8,10 @@ use std::cell::Cell;
 use std::ffi::CStr;
 use std::fs::File;
 use std::io::{self, IoSlice, IoSliceMut};
+use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
+use nix::libc;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use rustix::io::Errno;
 
@@ -124,6 +126,32 @@ impl UserMemory<'_> {
         let count = self.read_into(address, &mut bytes);
         bytes.truncate(count);
         bytes
+    }
+
+    /// Fills `bytes` with the ranges, one after the other. From a fault to the end of its range, the bytes are zero.
+    pub fn read_ranges(self, mut ranges: &[Range<Address>], mut bytes: &mut [u8]) {
+        let remote_of = |range: &Range<Address>| RemoteIoVec {
+            base: range.start as usize,
+            len: (range.end - range.start) as usize,
+        };
+        while !ranges.is_empty() {
+            let remote: Vec<_> = ranges.iter().take(libc::UIO_MAXIOV as usize).map(remote_of).collect();
+            // After any error, the reads of single ranges below find out what is readable.
+            let mut copied = match self.space.is_process_vm_denied.get() {
+                true => 0,
+                false => process_vm_readv(self.tid.as_pid(), &mut [IoSliceMut::new(bytes)], &remote).unwrap_or(0),
+            };
+            ranges = &ranges[remote.len()..];
+            for RemoteIoVec { base, len } in remote {
+                let part;
+                (part, bytes) = bytes.split_at_mut(len);
+                if copied < len {
+                    let count = self.read_into(base as Address, part);
+                    part[count..].fill(0);
+                }
+                copied = copied.saturating_sub(len);
+            }
+        }
     }
 
     fn read_into(self, address: Address, bytes: &mut [u8]) -> usize {

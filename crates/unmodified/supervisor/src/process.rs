@@ -170,6 +170,13 @@ impl Process {
         self.store_vdso_clock();
     }
 
+    /// Lets its vDSO answer so many further reads.
+    pub fn allow_clock_reads(&mut self, reads: u64) {
+        self.load_vdso_reads();
+        self.vdso_clock.max_reads = self.vdso_clock.reads + reads;
+        self.store_vdso_clock();
+    }
+
     /// Makes all further reads of the current microsecond show its last nanosecond.
     pub fn freeze_vdso_clock(&mut self) {
         self.load_vdso_reads();

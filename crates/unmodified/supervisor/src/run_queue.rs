@@ -4,12 +4,9 @@
 //! ptrace stops, never real time, so a schedule is the same in every run.
 
 use std::collections::VecDeque;
-use std::ops::Range;
-
-use nix::libc;
 
 use crate::ids::Tid;
-use crate::time::{MILLISECOND, Nanoseconds};
+use crate::time::{MILLISECOND, Nanoseconds, SECOND};
 
 /// What a ptrace stop counts towards the limits below.
 pub const STOP_COST: u64 = 4;
@@ -20,14 +17,9 @@ pub const MAX_COST_PER_TURN: u64 = 10_000 * STOP_COST;
 /// At this cost a step ends although threads are runnable. Time stands still within a step, so a
 /// program that works until a certain time would otherwise never get there.
 const MAX_COST_PER_STEP: u64 = 10_000 * STOP_COST;
-/// How often the pause after a busy step doubles.
-const MAX_DOUBLINGS: u32 = 10;
-/// A program that still makes progress after 6 s of pauses gets short ones in these busy steps. Their number is
-/// limited, because it may never stop.
-const CATCH_UP_STEPS: Range<u32> = 15..115;
-const CATCH_UP_PAUSE: Nanoseconds = 16 * MILLISECOND;
-/// So many writes in a step are progress, whichever threads make them.
-const WRITES_OF_PROGRESS: u64 = 500;
+/// The pause after such a *busy step*. It grows by an eighth of the earlier ones, so that endless loops stay cheap.
+const MIN_PAUSE: Nanoseconds = 2 * MILLISECOND;
+const MAX_PAUSE: Nanoseconds = SECOND;
 
 /// The runnable threads, except the one that is running.
 #[derive(Debug, Default)]
@@ -36,10 +28,8 @@ pub struct RunQueue {
     last_ticket: Ticket,
     /// The cost of the stops since the program was last idle, or since the last busy step.
     pub cost: u64,
-    /// How many steps in a row have ended with runnable threads.
-    busy_steps: u32,
-    /// The writes among the stops that `cost` counts.
-    pub writes: u64,
+    /// The sum of the pauses since the program was last idle.
+    busy_for: Nanoseconds,
 }
 
 /// Orders blocked threads: the one that has waited longest has the lowest ticket, and wakes first.
@@ -73,46 +63,26 @@ impl RunQueue {
         self.runnable.back().copied()
     }
 
-    /// Ends the step if it has used up its stops, and returns how much time has to pass before the
-    /// next one. That doubles with each busy step, up to about a second. `has_progressed` is what has
-    /// been observed of the running thread.
-    pub fn preempt_step(&mut self, has_progressed: bool) -> Option<Nanoseconds> {
+    /// Ends the step if it has used up its stops, and returns how much time has to pass before the next one.
+    pub fn preempt_step(&mut self) -> Option<Nanoseconds> {
         if self.cost < MAX_COST_PER_STEP {
             return None;
         }
+        let pause = (MIN_PAUSE + self.busy_for / 8 / MILLISECOND * MILLISECOND).min(MAX_PAUSE);
         self.cost = 0;
-        self.busy_steps += 1;
-        let has_written = std::mem::take(&mut self.writes) >= WRITES_OF_PROGRESS;
-        if (has_progressed || has_written) && CATCH_UP_STEPS.contains(&self.busy_steps) {
-            return Some(CATCH_UP_PAUSE);
-        }
-        Some(MILLISECOND << self.busy_steps.min(MAX_DOUBLINGS))
-    }
-
-    pub fn note_syscall(&mut self, number: i64) {
-        if matches!(
-            number,
-            libc::SYS_write | libc::SYS_writev | libc::SYS_pwrite64 | libc::SYS_sendto | libc::SYS_sendmsg
-        ) {
-            self.writes += 1;
-        }
+        self.busy_for += pause;
+        Some(pause)
     }
 
     /// Records that the step has ended because all threads are blocked.
     pub fn mark_idle(&mut self) {
         self.cost = 0;
-        self.busy_steps = 0;
-        self.writes = 0;
+        self.busy_for = 0;
     }
 
     /// Returns whether a step has been preempted since the program was last idle.
     pub fn is_busy(&self) -> bool {
-        self.busy_steps > 0
-    }
-
-    /// Returns whether the pauses between busy steps have stopped growing.
-    pub fn is_at_longest_pause(&self) -> bool {
-        self.busy_steps >= MAX_DOUBLINGS
+        self.busy_for > 0
     }
 }
 
@@ -134,9 +104,9 @@ mod tests {
 
     fn run_busy_step(queue: &mut RunQueue) -> Option<Nanoseconds> {
         queue.cost += MAX_COST_PER_STEP - STOP_COST;
-        assert_eq!(queue.preempt_step(false), None);
+        assert_eq!(queue.preempt_step(), None);
         queue.cost += STOP_COST;
-        queue.preempt_step(false)
+        queue.preempt_step()
     }
 
     #[test]
@@ -158,24 +128,10 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_keeps_writing_catches_up_for_a_limited_number_of_steps() {
-        let mut queue = RunQueue::default();
-        let mut pauses_ms = Vec::new();
-        for _ in 0..CATCH_UP_STEPS.end {
-            for _ in 0..WRITES_OF_PROGRESS {
-                queue.note_syscall(libc::SYS_write);
-            }
-            pauses_ms.push(run_busy_step(&mut queue).unwrap() / MILLISECOND);
-        }
-        assert_eq!(pauses_ms.pop(), Some(1_024));
-        assert_eq!(pauses_ms.iter().sum::<u64>(), 7_742);
-    }
-
-    #[test]
     fn time_passes_faster_with_each_busy_step_until_the_program_is_idle() {
         let mut queue = RunQueue::default();
-        let pauses_ms: Vec<_> = (0..11).map(|_| run_busy_step(&mut queue).unwrap() / MILLISECOND).collect();
-        assert_eq!(pauses_ms, [2, 4, 8, 16, 32, 64, 128, 256, 512, 1_024, 1_024]);
+        let pauses_ms: Vec<_> = (0..60).map(|_| run_busy_step(&mut queue).unwrap() / MILLISECOND).collect();
+        assert_eq!([0, 10, 20, 40, 59].map(|step| pauses_ms[step]), [2, 5, 17, 182, 1_000]);
         assert!(queue.is_busy());
         queue.mark_idle();
         assert!(!queue.is_busy());

@@ -102,14 +102,10 @@ impl Supervisor {
             return Ok(Some(Sequel::Resume));
         }
         // A read that has a cost is always a syscall, so the vDSO must not be given it back.
-        if !self.clock.has_cost {
-            if let Some(repeated) = self.sampled_read(tid, syscall) {
-                self.note_sampled_read(tid, syscall, repeated.pc());
-                return self.on_sampled_read(tid, repeated).map(Some);
-            }
-            if let Some(sequel) = self.buy_clock_reads(tid, syscall)? {
-                return Ok(Some(sequel));
-            }
+        if !self.clock.has_cost
+            && let Some(sequel) = self.on_clock_read(tid, syscall)?
+        {
+            return Ok(Some(sequel));
         }
         Ok(self.handle_if_uncounted(tid, syscall)?.then_some(Sequel::Resume))
     }

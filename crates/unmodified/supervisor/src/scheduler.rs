@@ -40,10 +40,6 @@ impl Supervisor {
     /// Writes a line to the program's stdin.
     pub fn feed_stdin(&mut self, line: &str) {
         self.streams.feed(line.as_bytes());
-        // A thread that busy-polls stdin would see the line at once.
-        for tid in self.tasks.blocked_on(&Channel::Pause) {
-            self.time_out(tid);
-        }
     }
 
     /// Runs a step: lets the program work from `start` until all its threads are blocked. Returns
@@ -96,11 +92,9 @@ impl Supervisor {
                 return Ok(None);
             }
             self.streams.feed_backlog();
-            let nears_end = self.run_queue.last().is_some_and(|tid| self.nears_end_of_loop(tid));
-            if let Some(pause) = self.run_queue.preempt_step(nears_end) {
+            if let Some(pause) = self.run_queue.preempt_step() {
                 log::debug!(target: SCHEDULER, "is preempted for {pause} ns, because its threads never all block");
                 if let Some(tid) = self.run_queue.last() {
-                    self.count_busy_step(tid, pause);
                     self.charge_cpu_time(tid, pause);
                 }
                 self.collect_edges();
@@ -175,8 +169,7 @@ impl Supervisor {
             return Ok(true);
         }
         let wait = self.tasks.unblock(tid).expect("a notified thread is blocked");
-        let (syscall, ticket, poll_counts, cost) = (wait.syscall, wait.ticket, self.clock.polls, self.run_queue.cost);
-        let writes = self.run_queue.writes;
+        let (syscall, ticket, cost) = (wait.syscall, wait.ticket, self.run_queue.cost);
         let moment = self.debugger.as_ref().map(|debugger| debugger.moment());
         let resume = match wait.stop {
             Stop::SyscallEntry => {
@@ -193,9 +186,7 @@ impl Supervisor {
             self.note_progress(tid);
         } else {
             // The program cannot have noticed the attempt, and how many there are depends on the kernel.
-            self.clock.polls = poll_counts;
             self.run_queue.cost = cost;
-            self.run_queue.writes = writes;
             if let Some((debugger, moment)) = self.debugger.as_mut().zip(moment) {
                 debugger.rewind_to(moment);
             }

@@ -245,7 +245,7 @@ impl Supervisor {
         if let WaitReason::Throttled { since, .. } = wait.reason {
             // The script may have paused the node beyond the deadline.
             let end = wait.deadline.unwrap_or(since).min(self.clock.now());
-            self.count_polling_pause(tid, end - since);
+            self.note_end_of_pause(tid, end - since);
         }
         if let WaitReason::Throttled { since, .. } | WaitReason::Spinning { since, .. } = wait.reason {
             self.charge_cpu_time(tid, self.clock.now() - since);

@@ -12,7 +12,7 @@ use crate::go_runtime::mark_netpoll;
 use crate::ids::Tid;
 use crate::namespaces::autobind::translate_autobound;
 use crate::registers::{AfterHandler, Registers, failure};
-use crate::run_queue::{FILE_STOP_COST, MAX_COST_PER_TURN, STOP_COST};
+use crate::run_queue::{MAX_COST_PER_TURN, STOP_COST};
 use crate::running::ThreadStop;
 use crate::state::{ExitReason, Supervisor};
 use crate::syscalls::transfer::unfinished_transfer;
@@ -26,8 +26,7 @@ impl Supervisor {
     pub fn run_turn(&mut self, mut tid: Tid, first: Resume) -> io::Result<()> {
         let (mut next, start) = (Some(first), self.run_queue.cost);
         log::trace!(target: SCHEDULER, "thread {} runs", self.tasks.log_id(tid));
-        self.note_turn_in_period(tid);
-        self.allot_clock_reads(tid);
+        self.begin_turn_in_loop(tid);
         while let Some(resume) = next
             && !self.has_lost_power()
         {
@@ -94,8 +93,8 @@ impl Supervisor {
             (WaitStatus::Stopped(tid, Signal::SIGSEGV), _) => match self.emulate_instruction(tid)? {
                 Some((registers, None)) => Ok(Some(Resume::WithRegisters(registers))),
                 // The instruction is over, as a syscall is at its exit, and the register for results has to keep its value.
-                Some((registers, Some(until))) => {
-                    self.throttle(tid, registers, Stop::SyscallExit, until, registers.result());
+                Some((registers, Some(pause))) => {
+                    self.pause_poller(tid, registers, pause);
                     Ok(None)
                 }
                 None => self.on_signal(tid, Signal::SIGSEGV),
@@ -114,7 +113,7 @@ impl Supervisor {
 
     /// Counts a stop towards the limits of the turn and of the step. Those of the launcher depend on `PATH`.
     pub fn count_stop(&mut self, tid: Tid, cost: u64) {
-        if self.tasks.process_of(tid).has_execed() && !self.is_stop_paid(tid) {
+        if self.tasks.process_of(tid).has_execed() {
             self.run_queue.cost += cost;
         }
     }
@@ -144,8 +143,7 @@ impl Supervisor {
         if self.charge_for_syscall(tid, &syscall) || self.stall_before_syscall(tid, syscall)? {
             return Ok(None);
         }
-        self.note_stop_in_period(tid, &syscall);
-        if self.pause_before_query(tid, &syscall) {
+        if self.pause_before_syscall(tid, &syscall) {
             return Ok(None);
         }
         self.note_syscall(tid, syscall.number(), syscall.syscall_address());
@@ -165,12 +163,7 @@ impl Supervisor {
         (thread.last_syscall, thread.last_syscall_address) = (number, address);
         self.note_syscall_of_spinner(tid, number);
         self.age_refusal(tid, number);
-        self.run_queue.note_syscall(number);
-        let cost = cost_of(number);
-        self.count_stop(tid, cost);
-        if cost == FILE_STOP_COST || number == libc::SYS_futex {
-            self.end_yield_pauses();
-        }
+        self.count_stop(tid, cost_of(number));
     }
 
     /// Runs the handler of the syscall at whose entry a thread is stopped.
@@ -190,10 +183,10 @@ impl Supervisor {
         let action = self.emulate_namespaces(tid, &syscall, action);
         let action = self.placing_mapping(tid, &syscall, action);
         let action = translate_autobound(self, tid, &syscall, action);
-        let action = self.pace_syscall_loop(tid, &syscall, action);
         let resume = match action {
             SyscallAction::PassThrough => Resume::Continue,
             SyscallAction::Return(result) => {
+                self.note_result_in_loop(tid, syscall.number(), result);
                 self.note_bufferable(tid, &syscall, result);
                 Resume::WithRegisters(syscall.returning(result))
             }
@@ -215,12 +208,7 @@ impl Supervisor {
     fn on_syscall_exit(&mut self, tid: Tid, syscall: Registers, on_exit: OnExit) -> io::Result<Option<Resume>> {
         self.count_stop(tid, cost_of(syscall.number()));
         let mut exit = Registers::of(tid)?.at_exit_of(&syscall);
-        let action = match action_of(on_exit(self, exit.result())) {
-            // A write that raises `SIGPIPE` has its result only now.
-            action @ SyscallAction::Return(..0) => self.pace_syscall_loop(tid, &syscall, action),
-            action => action,
-        };
-        match action {
+        match action_of(on_exit(self, exit.result())) {
             SyscallAction::PassThrough => {}
             SyscallAction::Return(result) => exit = exit.returning(result),
             SyscallAction::AwaitExit(pids) => {
@@ -302,9 +290,6 @@ impl Supervisor {
     ) -> Wait {
         let previous = self.tasks[tid].interrupted.take().filter(|wait| wait.syscall.is_same_syscall(&syscall));
         let deadline = previous.as_ref().and_then(|wait| wait.deadline).or(deadline);
-        if !matches!(reason, WaitReason::Throttled { .. }) {
-            self.clock.count_block();
-        }
         self.note_block_in_loop(tid, syscall.number(), &reason, deadline);
         // An attempt that finds nothing does not send the thread to the back.
         let ticket = match (&previous, &reason) {

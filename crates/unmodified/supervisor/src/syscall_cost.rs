@@ -12,14 +12,14 @@ use crate::time::{MICROSECOND, Nanoseconds};
 use crate::wait::{Stop, Wait, WaitReason};
 
 impl Supervisor {
-    /// Returns when a clock read or syscall that begins now has taken its time, if it takes any.
-    pub fn end_of_cost(&self) -> Option<Nanoseconds> {
-        Some(self.clock.deadline_in(self.options.cost?.0 * MICROSECOND))
+    /// Returns how long a clock read or syscall takes, if it takes any time.
+    pub fn cost_of_call(&self) -> Option<Nanoseconds> {
+        Some(self.options.cost?.0 * MICROSECOND)
     }
 
     /// Blocks a thread at the entry of a syscall that it has not paid for. Returns whether it has.
     pub fn charge_for_syscall(&mut self, tid: Tid, syscall: &Registers) -> bool {
-        let Some(end) = self.end_of_cost() else { return false };
+        let Some(end) = self.cost_of_call().map(|cost| self.clock.deadline_in(cost)) else { return false };
         // The syscalls of the launcher depend on the host.
         if !self.tasks.process_of(tid).has_execed() {
             return false;

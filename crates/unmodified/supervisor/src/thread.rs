@@ -7,6 +7,7 @@ use crate::abi::{Address, IoEvent, NULL};
 use crate::arch::ThreadControl;
 use crate::descriptors::Descriptor;
 use crate::ids::{Pid, VirtualPid};
+use crate::registers::Registers;
 use crate::spin::state::ThreadSpin;
 use crate::stalls::state::ThreadStalls;
 use crate::time::Nanoseconds;
@@ -69,6 +70,11 @@ impl Thread {
             nice: 0,
             delayed_aio: Vec::new(),
         }
+    }
+
+    /// Returns whether the supervisor has restarted this syscall, which the program has made only once.
+    pub fn is_retrying(&self, syscall: &Registers) -> bool {
+        self.read_is_ready || self.interrupted.as_ref().is_some_and(|wait| wait.syscall.is_same_syscall(syscall))
     }
 
     /// Returns the file for which its current syscall has been waiting.

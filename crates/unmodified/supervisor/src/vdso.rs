@@ -16,6 +16,8 @@ use crate::memory::AddressSpace;
 use crate::registers::Registers;
 use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
 
+/// Successive reads differ by a nanosecond, so a microsecond has room for this many. Time must then pass.
+pub const READS_PER_INSTANT: u64 = 1_000;
 const MAX_VDSO_BYTES: usize = 1 << 14;
 
 plain_structs! {
@@ -88,8 +90,6 @@ pub struct VdsoClock {
     pub next_sample: u64,
     /// Where this node's share of each microsecond starts.
     pub node_offset: Nanoseconds,
-    /// How often threads had blocked when `max_reads` was set.
-    pub blocks: u64,
     /// `CLOCK_REALTIME` minus `now`.
     pub date_origin: Nanoseconds,
     /// Whether each read is a syscall, because it has a cost.

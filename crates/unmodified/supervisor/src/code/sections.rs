@@ -1,4 +1,4 @@
-//! Reads one section of an ELF file, and of the rest only the headers.
+//! Reads only the needed parts of an ELF file, which may have hundreds of megabytes.
 
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
@@ -9,14 +9,19 @@ use object::{LittleEndian, ReadCache, ReadCacheOps};
 
 /// Returns `None` if the section is missing, or the file is unreadable or not ELF. Programs may map any file.
 pub fn read_section(path: &str, name: &str) -> Option<Vec<u8>> {
-    let file = &ReadCache::new(SeekableFile(File::open(path).ok()?));
+    let file = &open_lazily(path)?;
     let sections = FileHeader64::<LittleEndian>::parse(file).ok()?.sections(LittleEndian, file).ok()?;
     let (_, section) = sections.section_by_name(LittleEndian, name.as_bytes())?;
     Some(section.data(LittleEndian, file).ok()?.to_vec())
 }
 
+/// Opens a file whose parts are read when the parser asks for them.
+pub(super) fn open_lazily(path: &str) -> Option<ReadCache<SeekableFile>> {
+    Some(ReadCache::new(SeekableFile(File::open(path).ok()?)))
+}
+
 /// `object` is built without `std`, so it does not know [`File`].
-struct SeekableFile(File);
+pub(super) struct SeekableFile(File);
 
 impl ReadCacheOps for SeekableFile {
     fn len(&mut self) -> Result<u64, ()> {

@@ -1,11 +1,10 @@
 //! Looks up functions in ELF files, by name or by address.
 
-use std::fs;
-
 use object::{Object as _, ObjectSegment as _, ObjectSymbol as _};
 
 use crate::abi::Address;
 use crate::code::file::CodeFile;
+use crate::code::sections::open_lazily;
 use crate::ids::Pid;
 use crate::maps::{Mapping, code_mappings, mapping_at};
 
@@ -33,8 +32,8 @@ fn file_name(path: &str) -> &str {
 /// Returns the name of the function at an offset in a file.
 fn name_at(file: &str, offset: u64) -> Option<String> {
     // A deleted or unreadable file only leaves the function unnamed.
-    let bytes = fs::read(file).ok()?;
-    let object = object::File::parse(bytes.as_slice()).ok()?;
+    let bytes = open_lazily(file)?;
+    let object = object::File::parse(&bytes).ok()?;
     let segment = object.segments().find(|segment| {
         let (start, length) = segment.file_range();
         (start..start + length).contains(&offset)
@@ -50,8 +49,8 @@ fn name_at(file: &str, offset: u64) -> Option<String> {
 /// Returns the file offset of an exported function.
 /// A file that is unreadable or not ELF exports nothing, because programs may map any file.
 pub fn offset_of_function(file: &str, function: &str) -> Option<u64> {
-    let bytes = fs::read(file).ok()?;
-    let object = object::File::parse(bytes.as_slice()).ok()?;
+    let bytes = open_lazily(file)?;
+    let object = object::File::parse(&bytes).ok()?;
     let symbol = object.dynamic_symbols().find(|symbol| symbol.name() == Ok(function) && !symbol.is_undefined())?;
     let address = symbol.address();
     let segment = object.segments().find(|it| (it.address()..it.address() + it.size()).contains(&address))?;

@@ -14,7 +14,6 @@ use crate::process::Process;
 use crate::registers::Registers;
 use crate::spin::state::{GrowingWork, HeapSamples, HookSampling, ProcessSpin, StackSample, WorkSamples};
 use crate::time::{MILLISECOND, Nanoseconds};
-use crate::vdso::interrupted_function;
 
 /// Programs mostly calibrate at their start, so the first samples of a process are closer together.
 const EARLY_SAMPLES: u64 = 128;
@@ -142,14 +141,6 @@ fn is_growing([first, second, third]: [u32; 3]) -> bool {
         && third >= MIN_WORK
         && first * factor == second
         && second.checked_mul(factor) == Some(third)
-}
-
-/// Returns the registers that repeat a read of the clock, if the vDSO makes this syscall only for a sample.
-pub(super) fn sampled_read(process: &mut Process, syscall: &Registers) -> Option<Registers> {
-    let repeated = interrupted_function(&process.memory, syscall)?;
-    process.load_vdso_reads();
-    let has_reads_left = process.vdso_clock.reads < process.vdso_clock.max_reads;
-    has_reads_left.then_some(repeated)
 }
 
 /// Counts a read of a clock without the vDSO. Returns how long the thread pauses, if so.

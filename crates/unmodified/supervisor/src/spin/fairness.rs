@@ -26,8 +26,10 @@ impl ThreadSpin {
 /// Notes a `FUTEX_WAKE`. Returns whether the waker must yield to the thread that it has woken.
 pub(super) fn note_futex_wake(tasks: &mut Tasks, waker: Tid, address: Address, woken: Option<Tid>) -> bool {
     let spin = &tasks[waker].spin;
-    let is_spinning = spin.idle.is_some() || spin.progress.first_pause_of_queries().is_some();
-    let must_yield = is_spinning && woken.is_some_and(|woken| tasks[woken].spin.is_starving_on(address));
+    // A loop of syscalls releases the GIL of Python 3 for each, and so never gets the request to hand it over.
+    let polls_by_syscall = spin.pace.is_polling() && spin.idle.is_none();
+    let is_starved = |woken: Tid| spin.idle.is_some() && tasks[woken].spin.is_starving_on(address);
+    let must_yield = woken.is_some_and(|woken| polls_by_syscall || is_starved(woken));
     tasks[waker].spin.lock_waits = LockWaits::default();
     must_yield
 }

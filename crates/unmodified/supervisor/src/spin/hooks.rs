@@ -6,7 +6,7 @@ use std::time::Duration;
 use nix::libc;
 
 use crate::abi::Address;
-use crate::action::SyscallAction::{self, Execute, PassAs, PassThrough, Return, Throttle};
+use crate::action::SyscallAction::{self, Return, Throttle};
 use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
@@ -16,13 +16,13 @@ use crate::spin::idling::{self, Wakeup};
 use crate::spin::inspection::{self, Computation};
 use crate::spin::parking::{LoopVerdict, Suspension};
 use crate::spin::runtimes::MissingOption;
-use crate::spin::state::ThreadSpin;
 use crate::spin::tracer::{ProbeEnd, Tracer};
-use crate::spin::{calibration, discovery, fairness, heap_calibration, syscall_loops};
+use crate::spin::{calibration, discovery, fairness, heap_calibration};
 use crate::state::{ExitReason, Supervisor};
 use crate::tasks::Tasks;
 use crate::time::Nanoseconds;
 use crate::tracing::{Sequel, TraceEvent, Until, WaitStatus};
+use crate::vdso::interrupted_function;
 use crate::wait::{Channel, Stop, Wait, WaitReason};
 use crate::watchdog::Trigger;
 
@@ -132,45 +132,32 @@ impl Supervisor {
     }
 }
 
-/// The beginning and the end of a turn.
+/// Wakeups.
 impl Supervisor {
-    /// Sets how often a thread may read the clock in the turn that it begins, if its process is known to spin.
-    pub fn allot_clock_reads(&mut self, tid: Tid) {
-        if self.tasks.process_of(tid).spin.is_known_to_spin() {
-            self.refresh_vdso_clock(tid);
-            let is_polling = self.tasks[tid].spin.is_polling();
-            idling::allot_clock_reads(self.tasks.process_of_mut(tid), &self.clock, is_polling);
-        }
-    }
-
     /// Wakes the threads whose loops the turn of a thread may have ended.
     pub fn wake_spinners_after(&mut self, tid: Tid) {
-        if syscall_loops::has_worked(&self.tasks, tid) {
-            if self.tasks.thread(tid).is_some() && self.is_sysmon(tid) {
-                self.spin.last_sysmon_turn = Some(self.clock.now());
-            }
-            // Go reacts to each pause by handing the CPU to another thread, which would end that pause at once.
-            let is_handoff = self.spin.last_sysmon_turn == Some(self.clock.now());
-            self.end_pauses(|thread| thread.repeats_syscalls() && !(is_handoff && thread.progress.is_known_to_wait()));
+        let now = self.clock.now();
+        if self.tasks.thread(tid).is_some() && self.is_sysmon(tid) {
+            self.spin.last_sysmon_turn = Some(now);
         }
-        match self.spin.end_turn(&mut self.tasks, tid, self.clock.now()) {
+        match self.spin.end_turn(&mut self.tasks, tid, now) {
             Wakeup::Nobody => {}
             Wakeup::Parked => idling::wake_parked(&mut self.tasks),
             Wakeup::All => {
                 self.tasks.waiters.notify_others(&Channel::Memory, tid);
-                self.end_pauses(ThreadSpin::is_polling);
+                // Go reacts to each pause by handing the CPU to another thread, which would end that pause at once.
+                let is_handoff = self.spin.last_sysmon_turn == Some(now);
+                if !is_handoff && !idling::awaits_lock_in_loop(&self.tasks, tid) {
+                    self.wake_pollers();
+                }
             }
         }
     }
 
-    /// Ends the long pauses of the threads that repeat a futile syscall, because its result may have changed.
-    pub fn wake_syscall_loops(&mut self) {
-        self.end_pauses(ThreadSpin::repeats_syscalls);
-    }
-
-    fn end_pauses(&mut self, matches: impl Fn(&ThreadSpin) -> bool) {
+    /// Ends the pauses of the threads that poll, because what they wait for may have happened.
+    pub fn wake_pollers(&mut self) {
         for tid in self.tasks.blocked_on(&Channel::Pause) {
-            if matches(&self.tasks[tid].spin) {
+            if self.tasks[tid].spin.pace.is_polling() {
                 self.time_out(tid);
             }
         }
@@ -179,18 +166,16 @@ impl Supervisor {
 
 /// Reads of the clock.
 impl Supervisor {
-    /// Returns the end of the pause of a thread that the clock would throttle until `until`.
-    pub fn pace_polling(&mut self, tid: Tid, until: Nanoseconds) -> Nanoseconds {
-        idling::pace_polling(&mut self.tasks, &self.clock, tid, until)
-    }
-
-    /// Counts a read of the CPU's counter. Returns the end of a pause, if the thread has to make one.
-    pub fn pace_counter_polling(&mut self, tid: Tid, registers: &Registers) -> Option<Nanoseconds> {
-        self.note_stop_in_period(tid, registers);
-        if self.is_stop_paid(tid) {
-            return None;
+    /// Handles a syscall that the vDSO has made only because of its count of reads. Returns `None` for any other.
+    pub fn on_clock_read(&mut self, tid: Tid, syscall: &Registers) -> io::Result<Option<Sequel>> {
+        let process = self.tasks.process_of_mut(tid);
+        let Some(repeated) = interrupted_function(&process.memory, syscall) else { return Ok(None) };
+        process.load_vdso_reads();
+        if process.vdso_clock.reads >= process.vdso_clock.max_reads {
+            return self.on_last_clock_read(tid, repeated).map(Some);
         }
-        self.tasks[tid].spin.count_counter_read(&self.clock, self.run_queue.is_at_longest_pause())
+        self.note_sampled_read(tid, syscall, repeated.pc());
+        self.on_sampled_read(tid, repeated).map(Some)
     }
 
     /// Counts a read of a clock without the vDSO. Returns the end of a pause, if the thread has to make one.
@@ -205,13 +190,8 @@ impl Supervisor {
         Some(self.clock.deadline_in(pause))
     }
 
-    /// Returns the registers that repeat a read of the clock, if the vDSO makes this syscall only for a sample.
-    pub fn sampled_read(&mut self, tid: Tid, syscall: &Registers) -> Option<Registers> {
-        calibration::sampled_read(self.tasks.process_of_mut(tid), syscall)
-    }
-
     /// Takes the sample, and lets the thread repeat its read, at once or after a pause.
-    pub fn on_sampled_read(&mut self, tid: Tid, repeated: Registers) -> io::Result<Sequel> {
+    fn on_sampled_read(&mut self, tid: Tid, repeated: Registers) -> io::Result<Sequel> {
         let process = self.tasks.process_of_mut(tid);
         let pause = calibration::sample_work(process, &repeated);
         process.schedule_sample();
@@ -233,35 +213,6 @@ impl Supervisor {
             self.spin.last_sysmon_turn = None;
         }
         calibration::note_syscall(self.tasks.process_of_mut(tid), number);
-    }
-
-    /// Adds a pause to the decision of a syscall's handler, if the thread keeps repeating futile syscalls.
-    pub fn pace_syscall_loop(&mut self, tid: Tid, syscall: &Registers, mut action: SyscallAction) -> SyscallAction {
-        let pause = syscall_loops::pace(&mut self.tasks, tid, syscall, &mut action, self.clock.now());
-        if self.is_stop_paid(tid) {
-            return self.without_pause(syscall, action);
-        }
-        let Some(pause) = pause else { return action };
-        let until = self.clock.deadline_in(pause);
-        match action {
-            Return(result) | Throttle { result, .. } => Throttle { until, result },
-            PassThrough => Execute(*syscall, Box::new(move |_, result| Ok(Throttle { until, result }))),
-            PassAs(rewritten, after) => Execute(
-                rewritten,
-                Box::new(move |supervisor, result| {
-                    after(supervisor, result);
-                    Ok(Throttle { until, result })
-                }),
-            ),
-            // A sleep with a zero timeout.
-            _ => Throttle { until, result: 0 },
-        }
-    }
-
-    /// Notes that a thread blocks in a syscall.
-    pub fn note_block_in_loop(&mut self, tid: Tid, number: i64, reason: &WaitReason, deadline: Option<Nanoseconds>) {
-        self.tasks[tid].spin.syscall_loop.note_block(number, reason, deadline, self.clock.now());
-        self.note_block_in_period(tid, reason, deadline);
     }
 
     /// Notes that a thread blocks on a futex without a timeout.

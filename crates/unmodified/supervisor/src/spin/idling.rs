@@ -3,24 +3,20 @@
 //! A thread is *idle* if it has only used futexes and the clock since it paused in a loop. Anything
 //! else that a thread does is *activity*.
 //!
-//! - A loop that reads the clock is no cycle, and `clock.rs` throttles it. If that goes on for long, the
-//!   thread is a *poller*: its pauses grow with the time for which it has been idle.
-//! - Idle threads of CPython pass the GIL around, because each waits only 5 ms for it. That changes
-//!   nothing, so these waits are prolonged until the next activity.
+//! Idle threads of CPython pass the GIL around, because each waits only 5 ms for it. That changes nothing, so these
+//! waits are prolonged until the next activity.
+
+use nix::libc;
 
 use crate::clock::Clock;
 use crate::ids::Tid;
-use crate::process::Process;
-use crate::spin::pacing::{
-    GRACE, MAX_SHORT_TIMEOUT, READS_OF_A_POLLER, counter_reads_per_pause, pauses_of_a_poller, polling_pause,
-    prolongation,
-};
-use crate::spin::state::{Idle, LockWaits, NodeSpin, ProcessSpin, ProlongedWait, ThreadSpin};
-use crate::spin::syscall_loops::IDLE_SYSCALLS;
+use crate::spin::pacing::{GRACE, MAX_SHORT_TIMEOUT, idle_pause, prolongation};
+use crate::spin::state::{Idle, LockWaits, NodeSpin, ProlongedWait, ThreadSpin};
 use crate::tasks::Tasks;
 use crate::time::Nanoseconds;
 use crate::wait::{Channel, WaitReason};
 
+const IDLE_SYSCALLS: [i64; 3] = [libc::SYS_futex, libc::SYS_clock_gettime, libc::SYS_gettimeofday];
 /// How often a thread may wait for the GIL until it is its turn again, for each idle thread.
 const MAX_WAITS_PER_SPINNER: usize = 4;
 
@@ -47,80 +43,34 @@ impl ThreadSpin {
             idle.pauses += last.pauses;
         }
         self.idle = Some(idle);
-        clock.deadline_in(polling_pause(now - idle.since))
-    }
-
-    /// Counts a read of the CPU's counter, and returns until when to pause the thread, if so.
-    pub(super) fn count_counter_read(&mut self, clock: &Clock, is_longest_busy_step: bool) -> Option<Nanoseconds> {
-        self.counter_reads += 1;
-        let idle_for = self.idle.map(|idle| clock.now() - idle.since);
-        if self.counter_reads < counter_reads_per_pause(idle_for) {
-            return None;
-        }
-        // Pauses begin in the longest kind of busy step, because other threads would then wake a second late.
-        if !self.polls_counter && !is_longest_busy_step {
-            return None;
-        }
-        self.counter_reads = 0;
-        self.polls_counter = true;
-        self.is_poller = true;
-        Some(self.count_pause(clock, true))
+        clock.deadline_in(idle_pause(now - idle.since))
     }
 
     /// Notes that the thread has stopped at a syscall. Most syscalls show that it is no longer idle.
     pub(super) fn note_syscall(&mut self, number: i64) {
-        self.counter_reads = 0;
         if !IDLE_SYSCALLS.contains(&number) {
             self.idle = None;
             self.lock_waits = LockWaits::default();
         }
     }
 
-    pub(super) fn is_polling(&self) -> bool {
-        self.is_poller && self.idle.is_some()
-    }
-
-    /// Returns whether it has long pauses between futile syscalls.
-    pub(super) fn repeats_syscalls(&self) -> bool {
-        self.syscall_loop.is_paced() || self.progress.first_pause_of_queries().is_some()
-    }
-
-    /// Returns when the growing pauses of its current loop began.
-    pub(super) fn loop_start(&self) -> Option<Nanoseconds> {
-        let of_syscalls = self.syscall_loop.first_pause.or(self.progress.first_pause_of_queries());
-        of_syscalls.or(self.idle.map(|idle| idle.since))
+    /// Returns whether it has paused in a loop of any kind, and has not been seen to leave that.
+    pub(super) fn is_looping(&self) -> bool {
+        self.idle.is_some() || self.pace.is_polling()
     }
 }
 
-impl ProcessSpin {
-    /// Returns whether one of its threads has been parked, or has polled the clock for long.
-    pub(super) fn is_known_to_spin(&self) -> bool {
-        self.has_poller || !self.known_states.is_empty()
-    }
+/// Returns whether a thread that blocks on a futex may be waiting for the GIL, while another one loops.
+pub(super) fn may_wait_for_gil(tasks: &Tasks, tid: Tid, deadline: Option<Nanoseconds>, now: Nanoseconds) -> bool {
+    let is_short = deadline.is_some_and(|deadline| deadline <= now + MAX_SHORT_TIMEOUT);
+    let is_other_loop = |other: &Tid| *other != tid && tasks[*other].spin.is_looping();
+    is_short && tasks[tid].spin.pace.is_polling() && tasks.process_of(tid).threads.iter().any(is_other_loop)
 }
 
-/// Returns the end of the pause of a thread that the clock would throttle until `until`.
-pub(super) fn pace_polling(tasks: &mut Tasks, clock: &Clock, tid: Tid, until: Nanoseconds) -> Nanoseconds {
-    let min_pauses = pauses_of_a_poller(tasks.process_of(tid).spin.known_states.len());
-    let spin = &mut tasks[tid].spin;
-    let end_for_poller = spin.count_pause(clock, true);
-    spin.is_poller |= spin.idle.is_some_and(|idle| idle.pauses >= min_pauses);
-    if !spin.is_poller {
-        return until;
-    }
-    tasks.process_of_mut(tid).spin.has_poller = true;
-    end_for_poller.max(until)
-}
-
-/// Sets how often a thread may read the clock in the turn that it begins. The vDSO counts for the whole process, so a
-/// thread would otherwise be throttled for the reads of a poller.
-pub(super) fn allot_clock_reads(process: &mut Process, clock: &Clock, is_polling: bool) {
-    let fresh = clock.for_vdso();
-    let allowed_reads = if is_polling { READS_OF_A_POLLER } else { fresh.max_reads };
-    process.load_vdso_reads();
-    process.vdso_clock.max_reads = process.vdso_clock.reads + allowed_reads;
-    process.vdso_clock.blocks = fresh.blocks;
-    process.store_vdso_clock();
+/// Returns whether a thread has only handed a lock to another one, while it loops.
+pub(super) fn awaits_lock_in_loop(tasks: &Tasks, tid: Tid) -> bool {
+    let has_no_timeout = tasks.wait(tid).is_some_and(|wait| wait.deadline.is_none());
+    has_no_timeout && waits_on_futex(tasks, tid) && tasks[tid].spin.pace.is_polling()
 }
 
 /// Notifies the threads that wait only for a change of memory, and not for a time.
@@ -158,7 +108,7 @@ impl NodeSpin {
         let Some((_, holder)) = threads.iter().find(|(tid, _)| is_paused(tasks, *tid)) else { return };
         let waiters: Vec<_> = threads.iter().filter(|(tid, _)| waits_on_futex(tasks, *tid)).collect();
         let pollers = waiters.iter().filter(|(_, idle)| idle.needs_time);
-        let shortest_pause = pollers.map(|(_, idle)| polling_pause(now - idle.since)).min();
+        let shortest_pause = pollers.map(|(_, idle)| idle_pause(now - idle.since)).min();
         let is_settled = waiters.iter().all(|(_, idle)| idle.last_pause >= self.last_activity + GRACE);
         // It costs least if a thread that needs time keeps the GIL.
         let must_pass_gil = shortest_pause.is_some() && !holder.needs_time;
@@ -211,7 +161,7 @@ fn idle_spinner(tasks: &Tasks, tid: Tid) -> Option<Idle> {
     let idle = thread.spin.idle?;
     let process = &tasks[thread.pid].spin;
     let has_loop = process.was_preempted || !process.counting.loops.is_empty();
-    let is_spinner = thread.spin.is_poller || has_loop || !idle.needs_time;
+    let is_spinner = thread.spin.pace.is_polling() || has_loop || !idle.needs_time;
     is_spinner.then_some(idle)
 }
 

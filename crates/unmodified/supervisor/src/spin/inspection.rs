@@ -24,7 +24,7 @@ const HITS_PER_FAILED_CHECK: usize = 32;
 /// The attempts to find a loop since a thread's last syscall.
 #[derive(Default)]
 pub struct Computation {
-    /// Whether the thread could not be stepped for `progress/`.
+    /// Whether the thread could not be stepped for `polling/`.
     pub(super) has_left_window: bool,
     failed_probes: u32,
     search: Option<Box<LoopSearch>>,

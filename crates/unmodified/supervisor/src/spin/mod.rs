@@ -27,12 +27,12 @@
 //!
 //! | when | hooks |
 //! |---|---|
-//! | a step begins or ends | `NodeSpin::begin_step`, `wake_syscall_loops`, `NodeSpin::take_observations` |
-//! | a turn begins or ends | `allot_clock_reads`, `wake_spinners_after` |
+//! | a step begins or ends | `NodeSpin::begin_step`, `wake_pollers`, `NodeSpin::take_observations` |
+//! | a turn begins or ends | `begin_turn_in_loop`, `wake_spinners_after` |
 //! | a thread is resumed | `NodeSpin::begin_counting`, `ProcessSpin::trigger` |
 //! | it is interrupted, or traps | `inspect_computation`, `on_site`, `on_loop_breakpoint` |
-//! | it reads the clock | `pace_polling`, `pace_counter_polling`, `pace_calibration`, `on_sampled_read` |
-//! | it makes any syscall | `note_syscall_of_spinner`, `pace_syscall_loop`, `note_block_in_loop` |
+//! | it reads the clock | `on_clock_read`, `pace_counter_read`, `pace_calibration` |
+//! | it makes any syscall | `pause_before_syscall`, `note_syscall_of_spinner`, `note_result_in_loop`, `note_block_in_loop` |
 //! | it uses a futex | `count_lock_wait`, `after_futex_wake` |
 //! | it calls `fork` or `execve` | `ProcessSpin::inherit`, `with_runtime_option` |
 //!
@@ -44,7 +44,7 @@
 //! | `tracer.rs`, `context.rs` | what is lent to follow a thread, and to park it |
 //! | `inspection.rs` | decides when a thread is interrupted, probed, examined or preempted |
 //! | `parking.rs` | parks and preempts threads |
-//! | `idling.rs` | wakes them, and paces the threads that poll the clock or wait for the GIL |
+//! | `idling.rs` | wakes them, and prolongs their waits for the GIL |
 //! | `fairness.rs` | keeps a loop that takes a lock from starving other threads |
 //! | `pacing.rs` | how often probes and checks happen, and how long idle threads wait |
 //! | `anchor.rs`, `cycle.rs`, `probe.rs` | the proof |
@@ -53,8 +53,7 @@
 //! | `discovery.rs`, `counting.rs` | find a loop without a cycle, and pause it in the next attempt |
 //! | `calibration.rs`, `heap_calibration.rs` | let time pass in a loop that times ever more work |
 //! | `runtimes.rs` | recognizes CPython and Go; the options with which the loops of Java and Node.js are cycles |
-//! | `syscall_loops.rs`, `event_loops.rs` | pace the loops that repeat a syscall without progress |
-//! | `progress/` | lets a thread that polls while it works catch up on its pauses; has its own hooks |
+//! | `polling/` | the rule for loops that read the clock or make syscalls; has its own hooks |
 //! | `backtrace.rs` | says where a loop is |
 //!
 //! # Limits
@@ -76,7 +75,6 @@ mod counting;
 mod cpython;
 mod cycle;
 mod discovery;
-mod event_loops;
 mod fairness;
 mod heap_calibration;
 mod hooks;
@@ -84,13 +82,12 @@ mod idling;
 pub mod inspection;
 mod pacing;
 mod parking;
+mod polling;
 mod probe;
-mod progress;
 mod runtimes;
 mod snapshot;
 pub mod state;
 mod stepping;
-mod syscall_loops;
 #[cfg(test)]
 mod tests;
 mod tracer;

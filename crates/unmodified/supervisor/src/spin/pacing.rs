@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, SECOND};
+use crate::time::{MILLISECOND, Nanoseconds, SECOND};
 
 /// How long a thread may compute before it is probed. Few threads that work get that far without a syscall.
 pub const FIRST_PROBE_AFTER: Duration = Duration::from_millis(40);
@@ -51,26 +51,9 @@ impl CheckSchedule {
     }
 }
 
-/// Returns after how many throttled reads of the clock without other work a thread is a poller. In a process without a
-/// known loop they take about 0.4 s, so that shorter busy-waits stay precise.
-pub fn pauses_of_a_poller(known_states: usize) -> u64 {
-    if known_states == 0 { 256 } else { 16 }
-}
-
-/// How often a poller may read the clock between two pauses.
-pub const READS_OF_A_POLLER: u64 = 100;
-
-/// Returns how often a thread may read the CPU's counter before a pause, if it has been idle for so long. It may be
-/// timing its work, so a read costs at most the 100 µs that it does in the longest busy step.
-pub fn counter_reads_per_pause(idle_for: Option<Nanoseconds>) -> u64 {
-    let Some(idle_for) = idle_for else { return 1_000 };
-    let reads = polling_pause(idle_for) / (100 * MICROSECOND);
-    reads.max(READS_OF_A_POLLER)
-}
-
 /// Returns the pause of a thread that may be waiting for a time, and has been idle for so long. This bounds how late it
 /// notices that time.
-pub fn polling_pause(idle_for: Nanoseconds) -> Nanoseconds {
+pub fn idle_pause(idle_for: Nanoseconds) -> Nanoseconds {
     (idle_for / 16).clamp(2 * MILLISECOND, 128 * MILLISECOND)
 }
 
@@ -112,8 +95,8 @@ mod tests {
     }
 
     #[test]
-    fn a_poller_is_late_by_a_sixteenth_within_bounds() {
-        assert_eq!([0, 160, 60_000].map(|ms| polling_pause(ms * MILLISECOND) / MILLISECOND), [2, 10, 128]);
+    fn an_idle_thread_is_late_by_a_sixteenth_within_bounds() {
+        assert_eq!([0, 160, 60_000].map(|ms| idle_pause(ms * MILLISECOND) / MILLISECOND), [2, 10, 128]);
     }
 
     #[test]

@@ -2,6 +2,7 @@
 //!
 //! In `spin/`, a page has the least page size, whatever that of the host is.
 
+use std::cell::RefCell;
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 
@@ -14,16 +15,34 @@ use crate::memory::UserMemory;
 /// pages that a loop touches sooner than all can be copied.
 const MAX_PAGES: usize = (32 << 20) / PAGE;
 const MAX_MAPPED_BYTES: u64 = 4 << 30;
-/// Longer buffers would come from `mmap`, and cost a fault for each page.
-const MAX_RUN_PAGES: usize = 16;
+const MAX_SPARE_BUFFERS: usize = 4;
 const PAGE: usize = MIN_PAGE_BYTES as usize;
 const WORD: usize = size_of::<u64>();
 /// Whether an untouched page is resident depends on the host, so a missing page counts as this.
 static ZERO_PAGE: [u8; PAGE] = [0; PAGE];
 
-/// Runs of whole pages, in ascending order.
+thread_local! {
+    /// The buffers of dropped snapshots. Allocating and freeing one costs more than filling it.
+    static SPARE_BUFFERS: RefCell<Vec<Vec<u8>>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Whole pages, in ascending order.
 #[derive(Default)]
-pub struct MemorySnapshot(Vec<(Address, Vec<u8>)>);
+pub struct MemorySnapshot {
+    addresses: Vec<Address>,
+    /// It may be longer than the pages.
+    bytes: Vec<u8>,
+}
+
+impl Drop for MemorySnapshot {
+    fn drop(&mut self) {
+        SPARE_BUFFERS.with_borrow_mut(|spare| {
+            if !self.bytes.is_empty() && spare.len() < MAX_SPARE_BUFFERS {
+                spare.push(std::mem::take(&mut self.bytes));
+            }
+        });
+    }
+}
 
 /// An aligned word that differs between two snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,11 +53,15 @@ pub struct Difference {
 }
 
 impl MemorySnapshot {
-    /// Copies pages, which must be in ascending order. Leaves out those that are no longer mapped.
+    /// Copies pages, which must be in ascending order.
     pub fn of(memory: UserMemory<'_>, pages: &[Address]) -> Self {
-        let runs =
-            pages.chunk_by(|page, next| page + MIN_PAGE_BYTES == *next).flat_map(|run| run.chunks(MAX_RUN_PAGES));
-        Self(runs.map(|run| (run[0], memory.read_prefix(run[0], run.len() * PAGE))).collect())
+        let runs = pages.chunk_by(|page, next| page + MIN_PAGE_BYTES == *next);
+        let ranges: Vec<_> = runs.map(|run| run[0]..run[run.len() - 1] + MIN_PAGE_BYTES).collect();
+        let length = pages.len() * PAGE;
+        let mut bytes = SPARE_BUFFERS.with_borrow_mut(Vec::pop).unwrap_or_default();
+        bytes.resize(length.max(bytes.len()), 0);
+        memory.read_ranges(&ranges, &mut bytes[..length]);
+        Self { addresses: pages.to_vec(), bytes }
     }
 
     /// Returns the addresses of the pages that differ in a later snapshot.
@@ -56,11 +79,11 @@ impl MemorySnapshot {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.addresses.is_empty()
     }
 
     fn pages(&self) -> impl Iterator<Item = (Address, &[u8])> {
-        self.0.iter().flat_map(|(start, bytes)| (*start..).step_by(PAGE).zip(bytes.chunks_exact(PAGE)))
+        self.addresses.iter().copied().zip(self.bytes.chunks_exact(PAGE))
     }
 
     /// Merges both snapshots by address. Returns the address, old content and new content of each page that differs.
@@ -127,12 +150,15 @@ mod tests {
 
     /// Returns a snapshot of runs, each given by its first page and the first byte of each of its pages.
     fn snapshot(runs: &[(u64, &[u8])]) -> MemorySnapshot {
-        let bytes = |firsts: &[u8]| firsts.iter().flat_map(|first| [&[*first], &ZERO_PAGE[1..]].concat()).collect();
-        MemorySnapshot(runs.iter().map(|(page, firsts)| (page * MIN_PAGE_BYTES, bytes(firsts))).collect())
+        let pages: Vec<_> = runs.iter().flat_map(|(first, bytes)| (*first..).zip(*bytes)).collect();
+        MemorySnapshot {
+            addresses: pages.iter().map(|(page, _)| page * MIN_PAGE_BYTES).collect(),
+            bytes: pages.iter().flat_map(|(_, first)| [&[**first], &ZERO_PAGE[1..]].concat()).collect(),
+        }
     }
 
     #[test]
-    fn the_division_into_runs_and_pages_of_zeros_make_no_difference() {
+    fn pages_of_zeros_make_no_difference() {
         let (one, other) = (snapshot(&[(1, &[7, 8, 0])]), snapshot(&[(0, &[0, 7]), (2, &[8]), (9, &[0])]));
         assert_eq!(one.differences(&other).chain(other.differences(&one)).count(), 0);
     }

@@ -15,9 +15,8 @@ use crate::abi::{Address, Plain as _};
 use crate::arch::{BreakpointCode, GeneralRegisters};
 use crate::ids::Tid;
 use crate::run_queue::Ticket;
-use crate::spin::event_loops::EventLoop;
 use crate::spin::pacing::CheckSchedule;
-use crate::spin::progress::period::ThreadProgress;
+use crate::spin::polling::pace::ThreadPace;
 use crate::spin::snapshot::MemorySnapshot;
 use crate::spin::waiting::WaitLoop;
 use crate::time::Nanoseconds;
@@ -106,7 +105,6 @@ pub struct ProcessSpin {
     pub(super) hot_pages: BTreeSet<Address>,
     pub(super) hot_memory: MemorySnapshot,
     pub(super) checks: CheckSchedule,
-    pub(super) has_poller: bool,
     /// The user CPU time before which it is not probed, and not examined again. Both depend on real time.
     pub(super) next_probe: Duration,
     pub(super) next_examination: Duration,
@@ -250,20 +248,14 @@ pub struct ThreadSpin {
     /// Set while it has only used futexes and the clock since it was parked, preempted or throttled.
     pub(super) idle: Option<Idle>,
     pub(super) lock_waits: LockWaits,
-    pub(super) syscall_loop: SyscallLoop,
-    pub(super) event_loop: EventLoop,
-    pub(super) progress: ThreadProgress,
+    pub(super) pace: ThreadPace,
+    /// When it began the wait on a futex from which it has yet to run.
+    pub(super) futex_wait_start: Option<Nanoseconds>,
     /// Its hits of known loops since its last stop.
     pub(super) hits: u64,
     pub(super) phase: LoopPhase,
     /// When it was last stepped through a whole lap of one, unless it has been seen elsewhere since.
     pub(super) last_whole_lap: Option<Nanoseconds>,
-    /// Whether it has polled the clock for long, and has not been seen to work since.
-    pub(super) is_poller: bool,
-    /// How often it has read the CPU's counter since its last intercepted syscall or pause.
-    pub(super) counter_reads: u64,
-    /// Whether it has once been paused for that.
-    pub(super) polls_counter: bool,
     /// When all memory has to be compared, if its last park has compared only the hot pages.
     pub(super) check_at: Option<Nanoseconds>,
     pub(super) last_full_check: Nanoseconds,
@@ -276,17 +268,6 @@ pub struct ThreadSpin {
 pub(super) struct LockWaits {
     pub address: Address,
     pub count: u32,
-}
-
-/// What a thread has done since it last made progress.
-#[derive(Debug, Default)]
-pub(super) struct SyscallLoop {
-    pub failures: u64,
-    pub pauses: u64,
-    pub first_pause: Option<Nanoseconds>,
-    /// How many syscalls in a row have asked about paths, and the last of these paths.
-    pub lookups: u64,
-    pub last_path: Option<Vec<u8>>,
 }
 
 /// The breakpoint that stays in a thread's last cycle.

@@ -3,23 +3,21 @@
 use std::collections::VecDeque;
 use std::io;
 
-use nix::libc;
 use splitbrain_core::wire::loops::{KnownLoop, LoopLocation};
 
-use crate::action::SyscallAction::Return;
 use crate::clock::Clock;
 use crate::ids::{Pid, Tid};
 use crate::process::Process;
 use crate::registers::Registers;
 use crate::run_queue::RunQueue;
 use crate::spin::counting::LoopHit;
+use crate::spin::fairness;
 use crate::spin::idling::{self, Wakeup};
 use crate::spin::inspection::{Inspection, scope_at_site};
 use crate::spin::parking::LoopVerdict;
 use crate::spin::probe::MemoryScope;
 use crate::spin::state::{LoopPhase, NodeSpin};
 use crate::spin::tracer::{ProbeEnd, Tracer};
-use crate::spin::{fairness, syscall_loops};
 use crate::tasks::Tasks;
 use crate::thread::Thread;
 use crate::time::{MILLISECOND, Nanoseconds};
@@ -76,11 +74,6 @@ impl FakeNode {
 
     fn hit_loop(&mut self, tid: Tid) -> Result<LoopVerdict, ProbeEnd> {
         LoopHit::new(&self.spin, tid, 0x1000, self.clock.now()).count(self)
-    }
-
-    fn pause_after_read(&mut self, tid: Tid, result: i64) -> Option<Nanoseconds> {
-        let read = Registers::zeroed().replaced_by(libc::SYS_read, [0; 6]);
-        syscall_loops::pace(&mut self.tasks, tid, &read, &mut Return(result), self.clock.now())
     }
 }
 
@@ -140,31 +133,6 @@ fn throttled_thread_wakes_only_threads_that_need_no_time() {
     idling::wake_parked(&mut node.tasks);
     assert_eq!(node.tasks.waiters.take_notified(), Some(parked));
     assert_eq!(node.tasks.waiters.take_notified(), None);
-}
-
-#[test]
-fn clock_polling_backs_off_after_many_pauses_until_real_work() {
-    let (mut node, [tid]) = FakeNode::with_threads();
-    for _ in 0..255 {
-        assert_eq!(idling::pace_polling(&mut node.tasks, &node.clock, tid, 1), 1);
-    }
-    assert_eq!(idling::pace_polling(&mut node.tasks, &node.clock, tid, 1), 2 * MILLISECOND);
-    let thread = &mut node.tasks[tid].spin;
-    thread.note_syscall(libc::SYS_futex);
-    assert!(thread.is_polling());
-    thread.note_syscall(libc::SYS_write);
-    assert!(!thread.is_polling());
-}
-
-#[test]
-fn reads_at_end_of_stream_back_off_until_one_succeeds() {
-    let (mut node, [tid]) = FakeNode::with_threads();
-    assert!((0..1_000).all(|_| node.pause_after_read(tid, 0).is_none()));
-    assert_eq!(node.pause_after_read(tid, 0), Some(2 * MILLISECOND));
-    node.clock.advance_to(160 * MILLISECOND);
-    assert_eq!(node.pause_after_read(tid, 0), Some(10 * MILLISECOND));
-    assert_eq!(node.pause_after_read(tid, 1), None);
-    assert_eq!(node.pause_after_read(tid, 0), None);
 }
 
 #[test]

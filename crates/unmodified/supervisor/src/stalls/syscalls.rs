@@ -10,7 +10,6 @@ use crate::stalls::callers::calling_function;
 use crate::stalls::node::Stalls;
 use crate::stalls::policy::{HitDecision, PlaceName};
 use crate::tasks::Tasks;
-use crate::thread::Thread;
 
 /// What happens to a thread at the entry of a syscall.
 pub(super) enum SyscallDecision {
@@ -32,7 +31,7 @@ impl Stalls {
             let is_tracked = is_write && self.rival_writers.is_some() && tasks[pid].command.is_some();
             return if is_tracked { SyscallDecision::TrackWrite } else { SyscallDecision::Pass };
         }
-        if is_counted || is_retry(&tasks[tid], syscall) {
+        if is_counted || tasks[tid].is_retrying(syscall) {
             return SyscallDecision::Pass;
         }
 
@@ -51,11 +50,6 @@ impl Stalls {
 /// A command with one thread races with nothing but the network, which has its own faults.
 fn may_race(process: &Process) -> bool {
     process.has_execed() && (process.breakpoints.created_threads > 0 || process.command.is_none())
-}
-
-/// Returns whether the supervisor has restarted this syscall, which the program has made only once.
-fn is_retry(thread: &Thread, syscall: &Registers) -> bool {
-    thread.read_is_ready || thread.interrupted.as_ref().is_some_and(|wait| wait.syscall.is_same_syscall(syscall))
 }
 
 /// Names the syscalls that other threads or nodes can observe. Variants of one share its name. Futexes and polls are

@@ -3,13 +3,10 @@
 use std::io;
 
 use nix::libc;
-use rustix::io::Errno;
 use splitbrain_container::NO_PATCHING;
 use splitbrain_sys::syscall_hook::MAX_CALLS;
 
-use crate::action::SyscallAction::{self, PassThrough, Return};
 use crate::ids::Tid;
-use crate::registers::Registers;
 use crate::run_queue::{MAX_COST_PER_TURN, STOP_COST};
 use crate::state::{ExitReason, Supervisor};
 use crate::syscall_buffer::state::{CallKind, LoggedCall, SyscallBuffer};
@@ -42,9 +39,7 @@ impl Supervisor {
         };
         let network = self.network.as_mut().expect("node has a network");
         self.buffering.publish(&mut buffer.borrow_mut(), pid, &self.tasks[pid], network);
-        // In a busy period, the result of a call on a socket may cause a pause.
-        let may_use_sockets = !self.is_in_busy_period(tid);
-        buffer.borrow().turn_on(may_use_sockets, self.tasks[pid].hook_sampling());
+        buffer.borrow().turn_on(self.tasks[pid].hook_sampling());
         let event = self.await_event(tid, resumption, Some(trigger));
         let event = event.and_then(|event| self.buffering.leave_hook(&buffer.borrow(), tid, event));
         let calls = buffer.borrow().turn_off();
@@ -60,10 +55,8 @@ impl Supervisor {
     fn may_buffer(&self, tid: Tid) -> bool {
         let calls = MAX_CALLS as u64;
         let is_within_limits =
-            self.run_queue.cost + calls * STOP_COST < MAX_COST_PER_TURN && self.clock.has_free_polls(calls);
-        let is_counted = self.spin.has_known_loops()
-            || self.tasks.process_of(tid).spin.has_stopped_sampling()
-            || self.period_inspects_stops(tid, calls);
+            self.run_queue.cost + calls * STOP_COST < MAX_COST_PER_TURN && self.has_free_calls(tid, calls);
+        let is_counted = self.spin.has_known_loops() || self.tasks.process_of(tid).spin.has_stopped_sampling();
         // The next stop would close sockets, fire timers, or continue a syscall.
         let has_work_due =
             self.has_closed_fds || self.network().has_timer_due(&self.clock) || self.tasks[tid].interrupted.is_some();
@@ -92,11 +85,7 @@ impl Supervisor {
             CallKind::Socket(transfer) => {
                 let network = self.network.as_mut().expect("node has a network");
                 let transferred = transfer.replay(buffer, network, &self.clock);
-                if transferred == Err(Errno::AGAIN) {
-                    self.clock.count_empty_polls(1);
-                }
-                self.count_call(tid, call, Return(transfer.result));
-                self.count_socket_call(tid, call.number, call.site);
+                self.count_call(tid, call);
                 transfer.has_result(transferred)
             }
             CallKind::File(fd) => {
@@ -104,7 +93,7 @@ impl Supervisor {
                     self.note_closed(tid, *fd..=*fd);
                 }
                 if call.is_counted() {
-                    self.count_call(tid, call, PassThrough);
+                    self.count_call(tid, call);
                 }
                 true
             }
@@ -112,12 +101,10 @@ impl Supervisor {
         }
     }
 
-    /// Accounts for a call as if its handler had decided on `action`.
-    fn count_call(&mut self, tid: Tid, call: &LoggedCall, action: SyscallAction) {
-        let syscall = Registers::zeroed().replaced_by(call.number, [0; 6]);
-        self.note_stop_in_period(tid, &syscall);
+    /// Accounts for a call as its stop would have.
+    fn count_call(&mut self, tid: Tid, call: &LoggedCall) {
+        self.take_free_calls(tid, 1);
         self.note_syscall(tid, call.number, call.site);
-        self.pace_syscall_loop(tid, &syscall, action);
         self.pass_on_wakeups();
     }
 }

@@ -13,7 +13,7 @@ use crate::machine::virtual_files::Content;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::syscall_buffer::patching::{PlannedPatch, map_buffer};
-use crate::syscall_buffer::state::{PatchKind, ReplacedCode};
+use crate::syscall_buffer::state::ReplacedCode;
 use crate::syscalls::name_of;
 
 /// Sockets.
@@ -28,21 +28,9 @@ impl Supervisor {
         if !self.network().is_tcp(socket) {
             return;
         }
-        self.count_socket_call(tid, syscall.number(), syscall.syscall_address());
+        self.count_avoidable_stop(tid, syscall.number(), syscall.syscall_address());
         let network = self.network.as_mut().expect("node has a network");
         self.buffering.add_socket(&self.tasks, tid, &file, socket, result, network);
-    }
-
-    /// Counts a call on a socket, with or without a stop, and patches its site if that is frequent.
-    pub(super) fn count_socket_call(&mut self, tid: Tid, number: i64, site: Address) {
-        let is_patch_due = self.tasks.process_of_mut(tid).patches.count_call(site, PatchKind::Permanent);
-        if !is_patch_due || self.has_unpatchable_loop(tid) {
-            return;
-        }
-        // A temporary patch only has to stay.
-        if self.tasks.process_of_mut(tid).patches.temporary.remove(&site).is_none() {
-            self.patch(tid, number, site);
-        }
     }
 }
 
@@ -67,7 +55,7 @@ impl Supervisor {
     /// Notes a syscall at whose entry a thread is stopped, so that later ones on files may need no stop.
     pub fn learn_file_call(&mut self, tid: Tid, syscall: &Registers) {
         if PASSED_SYSCALLS.contains(&syscall.number()) && self.give_file_slot(tid, syscall.fd()) {
-            self.count_avoidable_stop(tid, syscall);
+            self.count_stop_outside_go(tid, syscall);
         }
     }
 
@@ -105,7 +93,7 @@ impl Supervisor {
         let Some(buffer) = self.buffering.buffer_of(process) else { return };
         if process.hook_sampling().is_some() {
             buffer.borrow().set_clock_site(syscall.number(), syscall.syscall_address(), start);
-            self.count_avoidable_stop(tid, syscall);
+            self.count_stop_outside_go(tid, syscall);
         }
     }
 }
@@ -118,26 +106,28 @@ impl Supervisor {
         self.buffering.is_enabled && !is_observed && self.options.cost.is_none()
     }
 
-    /// Counts the stop of a call on a file, or of a sample, and patches its site if that is frequent.
-    fn count_avoidable_stop(&mut self, tid: Tid, syscall: &Registers) {
-        let site = syscall.syscall_address();
-        let process = self.tasks.process_of_mut(tid);
+    /// Counts the stop of a call on a file, or of a sample.
+    fn count_stop_outside_go(&mut self, tid: Tid, syscall: &Registers) {
         // With cgo, a buffer near libc would be too far from the site of Go's calls on sockets.
-        if process.patches.was_observed || process.is_go {
-            return;
-        }
-        let is_patch_due = process.patches.count_call(site, PatchKind::Temporary);
-        if is_patch_due
-            && !self.has_unpatchable_loop(tid)
-            && let Some(replaced) = self.patch(tid, syscall.number(), site)
-        {
-            self.tasks.process_of_mut(tid).patches.temporary.insert(site, replaced);
+        if !self.tasks.process_of(tid).is_go {
+            self.count_avoidable_stop(tid, syscall.number(), syscall.syscall_address());
         }
     }
 
-    /// A thread that was taken out of a loop may be in the middle of the instructions that a patch replaces.
+    /// Counts a call that a patch of its site would save, and patches the site if that is frequent.
+    fn count_avoidable_stop(&mut self, tid: Tid, number: i64, site: Address) {
+        if self.tasks.process_of_mut(tid).patches.count_call(site)
+            && !self.has_unpatchable_loop(tid)
+            && let Some(replaced) = self.patch(tid, number, site)
+        {
+            self.tasks.process_of_mut(tid).patches.replaced.push(replaced);
+        }
+    }
+
+    /// A thread that was taken out of a loop may be in the middle of the instructions that a patch replaces. One that
+    /// is being observed must not notice any.
     fn has_unpatchable_loop(&self, tid: Tid) -> bool {
-        self.tasks.process_of(tid).spin.was_preempted() || self.spin.has_known_loops()
+        self.tasks.process_of(tid).spin.was_preempted() || self.spin.has_known_loops() || self.is_process_observed(tid)
     }
 
     /// Leads the syscall instruction at `site` through the hook. Returns `None` if that is not possible.

@@ -5,7 +5,7 @@
 //! thread runs in between, and no time passes, so **a run is the same with and without the buffer**. Wherever that is
 //! in doubt, the hook declines, and the program makes the syscall at its original address.
 //!
-//! One exception is a loop that `spin/progress/` observes: it notices the patches of sockets. See `PatchKind`.
+//! `spin/polling/` counts the instructions of a loop, so the patches are removed while it observes one.
 //!
 //! | call | what the hook does |
 //! |---|---|

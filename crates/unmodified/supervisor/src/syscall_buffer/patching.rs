@@ -22,7 +22,7 @@ use crate::injection::Injection;
 use crate::maps::{HIDDEN_FILE, Mapping, mappings_in};
 use crate::memory::AddressSpace;
 use crate::process::Process;
-use crate::syscall_buffer::state::{PatchKind, Patches, ReplacedCode, SyscallBuffer};
+use crate::syscall_buffer::state::{Patches, ReplacedCode, SyscallBuffer};
 use crate::tasks::Tasks;
 
 /// A patch costs about as much as so many stops.
@@ -33,13 +33,9 @@ const MAX_DISTANCE: u64 = 1 << 30;
 const STACK_GAPS: Range<u64> = 1 << 26..1 << 45;
 
 impl Patches {
-    /// Counts a call that a patch of `site` would save, or has saved. Returns whether to try that patch now.
-    pub(super) fn count_call(&mut self, site: Address, kind: PatchKind) -> bool {
-        let has_permanent_patch = self.calls.get(&(site, PatchKind::Permanent)) >= Some(&STOPS_BEFORE_PATCH);
-        if has_permanent_patch {
-            return false;
-        }
-        let calls = self.calls.entry((site, kind)).or_default();
+    /// Counts a call that a patch of `site` would save. Returns whether to try that patch now.
+    pub(super) fn count_call(&mut self, site: Address) -> bool {
+        let calls = self.calls.entry(site).or_default();
         *calls += 1;
         *calls == STOPS_BEFORE_PATCH
     }
@@ -54,10 +50,10 @@ impl Patches {
 }
 
 impl Process {
-    /// Restores the code that [`PatchKind::Temporary`] patches have replaced, and allows no further ones.
-    pub fn remove_temporary_patches(&mut self) {
-        self.patches.was_observed = true;
-        for ReplacedCode { start, bytes } in std::mem::take(&mut self.patches.temporary).into_values() {
+    /// Restores the code that patches have replaced. Frequent sites get new ones later.
+    pub fn remove_patches(&mut self) {
+        self.patches.calls.clear();
+        for ReplacedCode { start, bytes } in std::mem::take(&mut self.patches.replaced) {
             self.memory.poke_bytes(start, &bytes);
         }
     }

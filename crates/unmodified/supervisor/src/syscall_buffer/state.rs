@@ -55,21 +55,9 @@ impl NodeBuffering {
 #[derive(Clone, Default)]
 pub struct Patches {
     /// The calls that a patch can save, by the address of the syscall instruction.
-    pub(super) calls: BTreeMap<(Address, PatchKind), u64>,
+    pub(super) calls: BTreeMap<Address, u64>,
     pub(super) buffer: Option<Rc<RefCell<SyscallBuffer>>>,
-    /// The temporary patches, by the same address.
-    pub(super) temporary: BTreeMap<Address, ReplacedCode>,
-    /// Whether `spin/progress/` has begun to step through a thread of the process.
-    pub(super) was_observed: bool,
-}
-
-/// `spin/progress/` counts the instructions of a loop, and a patch changes that count, and so the schedule.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum PatchKind {
-    /// For sockets. The schedules of released versions include its instructions.
-    Permanent,
-    /// For files and samples. It is removed before a loop is observed.
-    Temporary,
+    pub(super) replaced: Vec<ReplacedCode>,
 }
 
 /// The instructions that a patch has overwritten.
@@ -242,9 +230,8 @@ impl SyscallBuffer {
     }
 
     /// With `sampling`, the hook may also take one sample.
-    pub fn turn_on(&self, may_use_sockets: bool, sampling: Option<HookSampling>) {
-        let enabled_kinds = if may_use_sockets { ENABLES_SOCKETS | ENABLES_FILES } else { ENABLES_FILES };
-        self.memory.write(ENABLED_KINDS, &enabled_kinds.to_le_bytes());
+    pub fn turn_on(&self, sampling: Option<HookSampling>) {
+        self.memory.write(ENABLED_KINDS, &(ENABLES_SOCKETS | ENABLES_FILES).to_le_bytes());
         let HookSampling { max_reads, reads_per_sample } = sampling.unwrap_or(NO_SAMPLING);
         self.memory.write(SAMPLING, [max_reads, reads_per_sample].map(u64::to_le_bytes).as_flattened());
         self.memory.write(LIMIT, &(MAX_CALLS as u32).to_le_bytes());

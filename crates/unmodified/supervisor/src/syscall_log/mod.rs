@@ -33,6 +33,7 @@ use crate::syscall_log::decoding::SyscallDecoder;
 use crate::syscall_log::state::{PendingSyscall, SyscallLog};
 use crate::syscalls::name_of;
 use crate::tracing::{Resumption, Signal, Until, WaitStatus, is_in_syscall, pending_signals};
+use crate::vdso::interrupted_function;
 
 impl Supervisor {
     /// Does the job of [`Supervisor::run_thread`] on a node with a log.
@@ -129,7 +130,8 @@ impl Supervisor {
 
     fn log_entry(&mut self, tid: Tid, syscall: &Registers) {
         let is_restart = self.pending_syscall(tid).is_some_and(|it| it.registers.has_same_pc_and_sp(syscall));
-        if is_restart || is_of_entry_code(syscall) || self.sampled_read(tid, syscall).is_some() {
+        let is_of_vdso = interrupted_function(&self.tasks.process_of(tid).memory, syscall).is_some();
+        if is_restart || is_of_entry_code(syscall) || is_of_vdso && !self.clock.has_cost {
             return;
         }
         let thread = self.tasks[tid].virtual_tid;

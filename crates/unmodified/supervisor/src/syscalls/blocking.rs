@@ -9,7 +9,7 @@ use nix::sys::signal::kill;
 use rustix::io::Errno;
 
 use crate::abi::{Address, NULL, Plain as _, Rusage, SiginfoHead, Timeval};
-use crate::action::SyscallAction::{self, Block, PassThrough, Return, Throttle};
+use crate::action::SyscallAction::{self, Block, PassThrough, Return};
 use crate::action::{Handled, execute};
 use crate::arch;
 use crate::arguments::Syscall;
@@ -126,18 +126,14 @@ pub fn waitid(
 }
 
 impl Supervisor {
-    /// Decides about a syscall that has found nothing. With a zero timeout it returns `result`, after a
-    /// pause if the thread is busy-waiting.
+    /// Decides about a syscall that has found nothing. With a zero timeout it returns `result`.
     pub fn wait_or_poll(
-        &mut self,
+        &self,
         reason: impl FnOnce(&Self) -> WaitReason,
         deadline: Option<Nanoseconds>,
         result: i64,
     ) -> SyscallAction {
-        if !self.clock.has_passed(deadline) {
-            return Block(reason(self), deadline);
-        }
-        self.clock.count_empty_polls(1).map_or(Return(result), |until| Throttle { until, result })
+        if self.clock.has_passed(deadline) { Return(result) } else { Block(reason(self), deadline) }
     }
 
     /// Wakes a thread whose deadline has come.

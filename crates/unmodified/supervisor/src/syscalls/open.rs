@@ -132,10 +132,6 @@ fn open_host_file(
     if is_users_terminal(supervisor, tid, &file) {
         return Some(Err(Errno::NXIO));
     }
-    if is_link_to_stdout(&path) && supervisor.captured_output.contains(HostInode::of(&file)) {
-        // There is nothing to note, and a stop at the exit would change the schedules of released versions.
-        return None;
-    }
     if supervisor.is_terminal(HostInode::of(&file)) {
         return Some(rewrite(open));
     }
@@ -189,11 +185,6 @@ fn end_of_links(mut path: PathBuf) -> PathBuf {
         path.push(target);
     }
     path
-}
-
-/// Container images often link a log file to `/dev/stdout`.
-fn is_link_to_stdout(path: &HostPath) -> bool {
-    path.is_of_kernel() && !path.is_translated && path.for_supervisor.ends_with("fd/1")
 }
 
 fn is_users_terminal(supervisor: &Supervisor, tid: Tid, file: &Metadata) -> bool {

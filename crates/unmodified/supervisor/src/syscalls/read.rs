@@ -17,7 +17,7 @@ use crate::arguments::Syscall;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
 use crate::machine::virtual_files::Content;
-use crate::network::syscalls::ip_sockets::{SocketCall, fail_empty_poll};
+use crate::network::syscalls::ip_sockets::SocketCall;
 use crate::network::syscalls::ip_transfer;
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -108,8 +108,7 @@ fn wait_for_data(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers, fil
     if flags.contains(OFlags::NONBLOCK)
         || message_flags(syscall) & (libc::MSG_DONTWAIT | libc::MSG_ERRQUEUE | libc::MSG_OOB) != 0
     {
-        // A loop of such reads has to let packets and time pass.
-        return fail_empty_poll(&mut supervisor.clock).ok().map(Ok);
+        return None;
     }
     let buffers = check_read_args(supervisor.memory(tid), syscall).ok()?.buffers;
     if flags & OFlags::ACCMODE == OFlags::WRONLY || is_plain_read(syscall) && Iovec::total_length(&buffers) == 0 {

@@ -225,7 +225,7 @@ table! {
     (&[SYS_timer_getoverrun], Skip),
 
     // Reads and writes.
-    (&[SYS_read], Class::Emulate { trap: UNLESS_STDIN_OF_GO, handler: typed!(read::read), cost: STOP_COST }),
+    (&[SYS_read], Class::Emulate { trap: UNLESS_STDIN_OF_GO, handler: typed!(read::read), cost: FILE_STOP_COST }),
     (&[SYS_readv, SYS_recvfrom, SYS_recvmsg, SYS_recvmmsg, SYS_accept, SYS_accept4], stop(typed!(read::read))),
     (&[SYS_preadv2], Class::Emulate { trap: PREADV2_TRAP, handler: typed!(read::preadv2), cost: STOP_COST }),
     (&[SYS_pread64, SYS_preadv], disk_stop(IF_READS_MAY_FAIL, typed!(read::pread))),

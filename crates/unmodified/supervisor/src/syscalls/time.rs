@@ -11,7 +11,7 @@ use crate::ids::Tid;
 use crate::registers::Registers;
 use crate::state::Supervisor;
 use crate::time::{CLOCK_TICK, ClockId, Nanoseconds, SECOND};
-use crate::wait::{Channel, WaitReason};
+use crate::wait::WaitReason;
 
 pub fn clock_gettime(supervisor: &mut Supervisor, call: &Syscall, clock: ClockId, result: Address) -> Handled {
     let tid = call.tid;
@@ -46,10 +46,10 @@ pub fn gettimeofday(supervisor: &mut Supervisor, call: &Syscall, time: Address, 
 pub fn time(supervisor: &mut Supervisor, call: &Syscall, result: Address) -> Handled {
     let seconds = (supervisor.clock.read(ClockId::REALTIME) / SECOND).cast_signed();
     supervisor.memory(call.tid).write_optional(result, &seconds)?;
-    Ok(return_after(supervisor.clock.count_empty_polls(1), seconds))
+    Ok(Return(seconds))
 }
 
-/// Returns `result`, after a pause until the given time if the clock demands one.
+/// Returns `result`, after a pause until the given time if there is one.
 fn return_after(pause: Option<Nanoseconds>, result: i64) -> SyscallAction {
     pause.map_or(Return(result), |until| Throttle { until, result })
 }
@@ -59,7 +59,7 @@ pub fn times(supervisor: &mut Supervisor, call: &Syscall, result: Address) -> Ha
     let [tms_utime, tms_cutime] =
         [process.cpu_time, process.children_cpu_time].map(|time| (time / CLOCK_TICK).cast_signed());
     supervisor.memory(call.tid).write_optional(result, &Tms { tms_utime, tms_cutime, ..Tms::zeroed() })?;
-    Ok(return_after(supervisor.clock.count_empty_polls(1), (supervisor.clock.now() / CLOCK_TICK).cast_signed()))
+    Ok(Return((supervisor.clock.now() / CLOCK_TICK).cast_signed()))
 }
 
 /// All CPU time counts as user time. The other figures are not deterministic, so they are 0.
@@ -72,7 +72,7 @@ pub fn getrusage(supervisor: &mut Supervisor, call: &Syscall, who: i32, result: 
         _ => return Err(Errno::INVAL),
     };
     supervisor.memory(tid).write(result, &Rusage { ru_utime: Timeval::from_nanoseconds(time), ..Rusage::zeroed() })?;
-    Ok(return_after(supervisor.clock.count_empty_polls(1).max(supervisor.pace_calibration(tid, call)), 0))
+    Ok(return_after(supervisor.pace_calibration(tid, call), 0))
 }
 
 pub fn nanosleep(supervisor: &mut Supervisor, call: &Syscall, duration: Address) -> Handled {
@@ -102,23 +102,13 @@ fn read_sleep_time(supervisor: &Supervisor, tid: Tid, address: Address) -> Resul
 /// the network go first.
 pub fn sched_yield(supervisor: &mut Supervisor, _: &Syscall) -> Handled {
     let now = supervisor.clock.now();
-    Ok(match supervisor.clock.count_yield().or(supervisor.run_queue.last().is_none().then_some(now)) {
-        Some(until) => Throttle { until, result: 0 },
-        None => Block(WaitReason::Sleep, Some(now)),
+    Ok(match supervisor.run_queue.last() {
+        None => Throttle { until: now, result: 0 },
+        Some(_) => Block(WaitReason::Sleep, Some(now)),
     })
 }
 
 impl Supervisor {
-    /// Notes that a thread does real work. That may be what the threads that spin on `sched_yield` wait for.
-    pub fn end_yield_pauses(&mut self) {
-        self.clock.forget_yields();
-        for tid in self.tasks.blocked_on(&Channel::Pause) {
-            if self.tasks.wait(tid).is_some_and(|wait| wait.syscall.number() == libc::SYS_sched_yield) {
-                self.time_out(tid);
-            }
-        }
-    }
-
     /// Brings the vDSO of a thread's process up to date, before the thread runs.
     pub fn refresh_vdso_clock(&mut self, tid: Tid) {
         let process = self.tasks.process_of_mut(tid);
@@ -142,7 +132,7 @@ impl Supervisor {
 fn count_clock_read(supervisor: &mut Supervisor, tid: Tid, syscall: &Registers) -> Option<Nanoseconds> {
     let process = supervisor.tasks.process_of_mut(tid);
     process.load_vdso_reads();
-    let pause = supervisor.clock.count_read(&mut process.vdso_clock);
+    process.vdso_clock.reads += 1;
     process.store_vdso_clock();
-    pause.map(|until| supervisor.pace_polling(tid, until)).max(supervisor.pace_calibration(tid, syscall))
+    supervisor.pace_calibration(tid, syscall)
 }

@@ -55,6 +55,7 @@ impl Registers {
         Ok(Self { words, number, may_lack_x7: words[DIRECTION] <= 1, first_arg: words[0] })
     }
 
+    #[cfg(test)]
     pub fn zeroed() -> Self {
         Self { words: [0; 34], number: 0, may_lack_x7: false, first_arg: 0 }
     }

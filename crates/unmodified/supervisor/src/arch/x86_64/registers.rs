@@ -29,6 +29,7 @@ impl Registers {
     }
 
     #[rustfmt::skip]
+    #[cfg(test)]
     pub fn zeroed() -> Self {
         Self(user_regs_struct {
             r15: 0, r14: 0, r13: 0, r12: 0, rbp: 0, rbx: 0, r11: 0, r10: 0, r9: 0, r8: 0, rax: 0, rcx: 0, rdx: 0, rsi: 0,

@@ -11,10 +11,9 @@ use rustix::io::Errno;
 use splitbrain_tcpip::{Direction, Family, OptionValue, Queue, SocketId, SocketProtocol};
 
 use crate::abi::{Address, NULL, SOCK_TYPE_MASK};
-use crate::action::SyscallAction::{Block, Return, Throttle};
+use crate::action::SyscallAction::{Block, Return};
 use crate::action::{Handled, execute, on_success};
 use crate::arguments::{Syscall, TypedHandler as _};
-use crate::clock::Clock;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
 use crate::registers::{Registers, failure};
@@ -192,7 +191,6 @@ pub fn accept4(
         Err(Errno::AGAIN) if call.may_block(0) => {
             return wait_for_socket(supervisor, call, Direction::Receive, Errno::AGAIN);
         }
-        Err(Errno::AGAIN) => return fail_empty_poll(&mut supervisor.clock),
         checked => checked?,
     }
     let memory = supervisor.memory(tid);
@@ -287,10 +285,4 @@ pub fn wait_for_socket(supervisor: &mut Supervisor, call: &SocketCall, direction
     let deadline = supervisor.stack().timeout(call.socket, direction).map(|time| supervisor.clock.deadline_in(time));
     let interests = vec![(Rc::clone(&call.file), PollFlags::all())];
     Ok(supervisor.wait_or_poll(|it| it.watch(call.tid, interests), deadline, failure(errno)))
-}
-
-/// Fails a nonblocking syscall with `EAGAIN`. A loop of these has to let packets and time pass.
-pub fn fail_empty_poll(clock: &mut Clock) -> Handled {
-    let until = clock.count_empty_polls(1).ok_or(Errno::AGAIN)?;
-    Ok(Throttle { until, result: failure(Errno::AGAIN) })
 }

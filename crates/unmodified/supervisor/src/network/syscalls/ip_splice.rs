@@ -17,7 +17,7 @@ use crate::action::{Handled, errno_of};
 use crate::arguments::CopyArgs;
 use crate::descriptors::{Descriptor, FileKind};
 use crate::ids::{Fd, Tid};
-use crate::network::syscalls::ip_sockets::{SocketCall, fail_empty_poll};
+use crate::network::syscalls::ip_sockets::SocketCall;
 use crate::network::syscalls::ip_transfer::{fail_or_wait, finish_write};
 use crate::registers::Registers;
 use crate::state::Supervisor;
@@ -111,9 +111,7 @@ fn wait_for_pipe(
     is_nonblocking: bool,
 ) -> Option<Handled> {
     match supervisor.is_ready(tid, pipe, wanted) {
-        Some(false) if is_nonblocking || pipe.flags(tid).contains(OFlags::NONBLOCK) => {
-            Some(fail_empty_poll(&mut supervisor.clock))
-        }
+        Some(false) if is_nonblocking || pipe.flags(tid).contains(OFlags::NONBLOCK) => Some(Err(Errno::AGAIN)),
         Some(false) => Some(Ok(Block(supervisor.watch(tid, vec![(Rc::clone(pipe), wanted)]), None))),
         _ => None,
     }

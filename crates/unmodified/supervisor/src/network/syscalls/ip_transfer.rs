@@ -11,7 +11,7 @@ use crate::action::{Handled, execute};
 use crate::arguments::{PositionedArgs, TransferArgs, TypedHandler as _};
 use crate::ids::Fd;
 use crate::memory::UserMemory;
-use crate::network::syscalls::ip_sockets::{SocketCall, accept, accept4, fail_empty_poll, wait_for_socket};
+use crate::network::syscalls::ip_sockets::{SocketCall, accept, accept4, wait_for_socket};
 use crate::registers::failure;
 use crate::state::Supervisor;
 use crate::syscalls::transfer::message_flags;
@@ -321,7 +321,6 @@ pub fn fail_or_wait(
 ) -> Handled {
     match errno {
         Errno::AGAIN if waits(call, flags) => wait_for_socket(supervisor, call, direction, errno),
-        Errno::AGAIN => fail_empty_poll(&mut supervisor.clock),
         errno => Err(errno),
     }
 }

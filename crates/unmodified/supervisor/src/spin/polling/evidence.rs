@@ -28,8 +28,6 @@ pub(super) enum Evidence {
     Allocates,
     /// The loop uses new memory, or compares new values.
     Changes,
-    /// A pointer or another value will reach its bound after so many instructions. That may end the loop.
-    Approaches { remaining_steps: u64 },
     /// It counts its rounds towards a bound, or computes for long between two polls.
     Works,
 }
@@ -114,7 +112,7 @@ fn evidence_of_counter(margins: &[NewValue], heap: Heap) -> Option<Evidence> {
     if counts_rounds && -last.value / change > min_rounds {
         return Some(Evidence::Works);
     }
-    Some(heap.discount(Evidence::Approaches { remaining_steps: remaining_steps as u64 }))
+    Some(heap.discount(Evidence::Changes))
 }
 
 #[cfg(test)]
@@ -146,7 +144,7 @@ mod tests {
 
     #[test]
     fn what_an_allocator_does_too_is_weak_evidence() {
-        assert_eq!(evidence(|step| 16 * (step - 109)), Evidence::Approaches { remaining_steps: 100 });
+        assert_eq!(evidence(|step| 16 * (step - 109)), Evidence::Changes);
         assert_eq!(evidence_in(&comparing(|step| step - 109), Heap::Go), Evidence::Allocates);
         assert_eq!(evidence_in(&comparing(|step| 16 * (step - 109)), Heap::Collected), Evidence::Allocates);
         assert_eq!(evidence(|step| step.pow(5)), Evidence::Changes);

@@ -1,4 +1,4 @@
-//! Records the instructions of a thread for a few rounds of its loop, across its syscalls and pauses.
+//! Records the instructions of a thread for a few rounds of its loop, across its syscalls.
 //!
 //! Only counts decide where a window ends. This file touches no tracee.
 
@@ -7,17 +7,19 @@ use std::ops::Range;
 
 use crate::abi::Address;
 use crate::registers::Registers;
-use crate::spin::progress::evidence::{Evidence, Heap, evidence_in};
+use crate::spin::polling::evidence::{Evidence, Heap, evidence_in};
 use crate::spin::waiting::ExecutedInstruction;
 
 /// A window has so many rounds, unless it reaches one of the limits first.
 const ROUNDS: usize = 6;
-pub(super) const MAX_STEPS: usize = 1 << 18;
+const MAX_STEPS: usize = 1 << 16;
+/// Short rounds are cheap, so a window has more of them.
+const MIN_STEPS: usize = 1 << 11;
 const MAX_POLLS_PER_KIND: usize = 32;
 /// A loop with no more instructions than these does little but poll.
-pub(super) const MIN_STEPS_PER_POLL: u64 = 64;
-/// No wait takes so many instructions from one poll to the next.
-const STEPS_OF_WORK: usize = 1 << 16;
+const MIN_STEPS_PER_POLL: u64 = 64;
+/// Few waits take so many instructions from one poll to the next.
+const STEPS_OF_WORK: usize = 1 << 15;
 /// The length that is assumed of longer rounds. It allows 5,000 of them in a second.
 const ASSUMED_STEPS_OF_WORK: u64 = 400_000;
 
@@ -60,7 +62,7 @@ impl FirstRound {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct WindowSummary {
     pub evidence: Evidence,
     pub steps_per_poll: u64,
@@ -108,7 +110,7 @@ impl Window {
         let polls = self.reads + self.stops;
         let kinds_of_polls = self.stop_positions.len().max(1);
         let rounds = if self.stops > 0 { self.stops / kinds_of_polls } else { self.reads };
-        let has_rounds = rounds >= ROUNDS && self.steps() >= ROUNDS * self.first_round.steps;
+        let has_rounds = rounds >= ROUNDS && self.steps() >= MIN_STEPS.max(ROUNDS * self.first_round.steps);
         let is_at_limit = polls >= MAX_POLLS_PER_KIND * kinds_of_polls
             || self.steps() >= MAX_STEPS
             || self.steps_since_poll >= STEPS_OF_WORK;
@@ -129,7 +131,7 @@ impl Window {
             return WindowSummary { evidence: Evidence::Works, steps_per_poll: ASSUMED_STEPS_OF_WORK };
         }
         let mean = self.steps() / (self.reads + self.stops).max(1);
-        // Rounding keeps a few instructions more or less, as in a patched syscall, from changing the schedule.
+        // Rounding keeps a few instructions more or less, as with another version of libc, from changing the schedule.
         let steps_per_poll = 1 << (mean as u64).max(MIN_STEPS_PER_POLL).ilog2();
         let mut evidence = evidence_in(&self.instructions, self.heap);
         if self.steps() >= MAX_STEPS {

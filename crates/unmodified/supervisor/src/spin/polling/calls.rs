@@ -1,0 +1,129 @@
+//! Says which calls of a thread are the same.
+
+use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+use nix::libc;
+use rustix::io::ioctl_fionread;
+
+use crate::abi::{Address, Iovec};
+use crate::arch;
+use crate::arguments::TransferArgs;
+use crate::descriptors::{Descriptor, FileKind};
+use crate::ids::{Fd, Tid};
+use crate::memory::UserMemory;
+use crate::process::fdinfo_field;
+use crate::registers::Registers;
+
+/// Two writes are the same if they agree in so many bytes.
+const COMPARED_BYTES: u64 = 256;
+
+/// The syscalls that take data or a connection from an fd.
+pub(super) const READS: [i64; 7] = [
+    libc::SYS_read,
+    libc::SYS_readv,
+    libc::SYS_recvfrom,
+    libc::SYS_recvmsg,
+    libc::SYS_recvmmsg,
+    libc::SYS_accept,
+    libc::SYS_accept4,
+];
+
+/// A hash of what a call does. Pointers are left out, because a runtime may use new buffers in each round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Fingerprint(u64);
+
+impl Fingerprint {
+    pub fn of(parts: impl Hash) -> Self {
+        let mut hasher = DefaultHasher::new();
+        parts.hash(&mut hasher);
+        Self(hasher.finish())
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Call {
+    /// It belongs to any loop: a read of a clock, or a yield.
+    Idle,
+    /// It belongs to a loop that has made it recently.
+    Request(Fingerprint),
+    /// Likewise, whatever the bytes are.
+    Write { target: Fingerprint, bytes: Fingerprint },
+    /// It takes data from a stream, and so ends any loop.
+    Input,
+}
+
+impl Call {
+    /// Describes any syscall that is not one of [`READS`].
+    pub fn of_syscall(syscall: &Registers, memory: UserMemory<'_>) -> Self {
+        let number = syscall.number();
+        // The syscall itself reports a bad pointer.
+        let path_at = |address: Address| memory.read_string(address, libc::PATH_MAX as usize).unwrap_or_default();
+        let write_of = |start: Address, length: u64| Self::Write {
+            target: Fingerprint::of((number, syscall.fd().0)),
+            bytes: Fingerprint::of((length, memory.read_prefix(start, length.min(COMPARED_BYTES) as usize))),
+        };
+        let TransferArgs { pointer, count, .. } = syscall.decode();
+        match number {
+            arch::SYS_time
+            | libc::SYS_clock_gettime
+            | libc::SYS_gettimeofday
+            | libc::SYS_times
+            | libc::SYS_getrusage
+            | libc::SYS_sched_yield => Self::Idle,
+            libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto => write_of(pointer, count),
+            libc::SYS_writev | libc::SYS_pwritev => match memory.read::<Iovec>(pointer) {
+                Ok(first) => write_of(first.iov_base, first.iov_len),
+                Err(_) => write_of(pointer, 0),
+            },
+            _ if FIRST_IS_PATH.contains(&number) => Self::Request(Fingerprint::of((number, path_at(syscall.decode())))),
+            _ if SECOND_IS_PATH.contains(&number) => {
+                let (_dirfd, path): (Fd, Address) = syscall.decode();
+                Self::Request(Fingerprint::of((number, path_at(path))))
+            }
+            _ => Self::Request(Fingerprint::of(number)),
+        }
+    }
+
+    /// Describes one of [`READS`]. On an IP socket, only its result shows whether it is an input.
+    pub fn of_read(tid: Tid, file: &Descriptor) -> Self {
+        let has_data = || file.dup.as_ref().is_some_and(|dup| ioctl_fionread(dup).is_ok_and(|bytes| bytes > 0));
+        match file.kind {
+            FileKind::Regular => Self::Request(Fingerprint::of(unread_part(tid, file.fd))),
+            FileKind::Pipe | FileKind::Socket { .. } | FileKind::Device if has_data() => Self::Input,
+            _ => Self::Request(Fingerprint::of(libc::SYS_read)),
+        }
+    }
+}
+
+const FIRST_IS_PATH: [i64; 9] = [
+    arch::SYS_open,
+    arch::SYS_access,
+    arch::SYS_stat,
+    arch::SYS_lstat,
+    arch::SYS_readlink,
+    arch::SYS_mkdir,
+    arch::SYS_rmdir,
+    arch::SYS_unlink,
+    arch::SYS_rename,
+];
+const SECOND_IS_PATH: [i64; 12] = [
+    libc::SYS_openat,
+    libc::SYS_faccessat,
+    libc::SYS_faccessat2,
+    libc::SYS_newfstatat,
+    libc::SYS_statx,
+    libc::SYS_readlinkat,
+    libc::SYS_mkdirat,
+    libc::SYS_unlinkat,
+    libc::SYS_renameat2,
+    libc::SYS_fchmodat,
+    libc::SYS_fchownat,
+    libc::SYS_utimensat,
+];
+
+/// Returns the position in a regular file, and its length. `None` if the process hides its files.
+fn unread_part(tid: Tid, fd: Fd) -> Option<(String, u64)> {
+    let position = fdinfo_field(tid.as_pid(), fd, "pos:")?;
+    Some((position, fs::metadata(format!("/proc/{tid}/fd/{fd}")).ok()?.len()))
+}

@@ -1,0 +1,30 @@
+//! Lets virtual time pass for a thread that polls: it keeps reading the clock or making syscalls, and never blocks.
+//!
+//! **A call that repeats a recent one costs virtual time, and the price grows with the time that the loop has lasted.**
+//! The thread pays in pauses of a sixteenth of that time. An input of the node, or another thread's work, ends a pause.
+//! A new call, incoming data or a block ends the loop.
+//!
+//! Calls alone cannot tell `while time() < end` from work that gives each record a timestamp. So a thread that has paid
+//! for some time runs a few rounds in single steps, a *window*. *Evidence* of progress in these lowers its prices.
+//!
+//! A loop of new calls, or of threads that wake each other, pays only the far lower price in `run_queue.rs`.
+//!
+//! | file | job |
+//! |---|---|
+//! | `hooks.rs` | connects these parts to the supervisor |
+//! | `pace.rs` | finds a thread's loop, and decides when it pauses and when it is observed |
+//! | `prices.rs` | what a call costs |
+//! | `calls.rs` | says which calls are the same |
+//! | `recurrence.rs` | proves that a thread waits, which saves most windows |
+//! | `observing.rs`, `window.rs`, `evidence.rs` | record instructions, and find progress in them |
+//!
+//! Deliberately missing: a proof. Allocating garbage looks like filling an array, so weak evidence lowers prices little.
+
+mod calls;
+mod evidence;
+mod hooks;
+mod observing;
+pub(super) mod pace;
+mod prices;
+mod recurrence;
+mod window;

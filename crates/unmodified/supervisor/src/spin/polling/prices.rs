@@ -1,0 +1,103 @@
+//! The virtual time that a repeated call costs, and the length of the pause in which a thread pays it.
+
+use crate::spin::polling::evidence::Evidence;
+use crate::spin::polling::window::WindowSummary;
+use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds};
+
+/// The calls that a thread makes between two pauses at the highest price. Most rounds of a loop have fewer.
+pub(super) const SYSCALLS_PER_PAUSE: u64 = 16;
+const READS_PER_PAUSE: u64 = 256;
+/// A real machine needs about this long for a thousand reads of the clock.
+const MIN_PAUSE: Nanoseconds = 32 * MICROSECOND;
+const MAX_PAUSE: Nanoseconds = 128 * MILLISECOND;
+/// The node's CPU has 2 GHz.
+const STEPS_PER_NANOSECOND: u64 = 2;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CallKind {
+    /// The vDSO answers it, so it costs the host far less than a syscall does.
+    ClockRead,
+    Syscall,
+    /// A write with new bytes. It may be a counter of attempts, or the output of work.
+    NewText,
+}
+
+/// A price that starts at `least`, and later grows in proportion to what the thread has paid.
+struct Tariff {
+    least: Nanoseconds,
+    /// So many calls multiply the price by 2.7.
+    calls: u64,
+}
+
+impl Tariff {
+    /// Returns `None` if the call has the highest price.
+    fn of(kind: CallKind, evidence: Evidence) -> Option<Self> {
+        use CallKind::{ClockRead, NewText, Syscall};
+        let (least, calls) = match (kind, evidence) {
+            (ClockRead | Syscall, Evidence::Waits) => return None,
+            (ClockRead, Evidence::Allocates) => (1, 1 << 19),
+            (ClockRead, Evidence::Changes) => (1, 1 << 22),
+            (ClockRead, Evidence::Works) => (1, 1 << 27),
+            (Syscall | NewText, Evidence::Works) => (2 * MICROSECOND, 1 << 20),
+            (Syscall, Evidence::Allocates) => (64 * MICROSECOND, 1 << 12),
+            (Syscall, Evidence::Changes) => (64 * MICROSECOND, 1 << 15),
+            (NewText, _) => (64 * MICROSECOND, 1 << 16),
+        };
+        Some(Self { least, calls })
+    }
+}
+
+/// What the prices of a thread depend on.
+#[derive(Clone, Copy)]
+pub(super) struct Standing {
+    pub seen: WindowSummary,
+    /// The length of its next pause.
+    pub pause: Nanoseconds,
+    /// The sum of its pauses since it last blocked.
+    pub paid: Nanoseconds,
+}
+
+impl Standing {
+    pub fn price_of(self, kind: CallKind) -> Nanoseconds {
+        let calls_per_pause = if kind == CallKind::ClockRead { READS_PER_PAUSE } else { SYSCALLS_PER_PAUSE };
+        let highest = self.pause.div_ceil(calls_per_pause);
+        let Some(tariff) = Tariff::of(kind, self.seen.evidence) else { return highest };
+        let of_instructions = self.seen.steps_per_poll / STEPS_PER_NANOSECOND;
+        (self.paid / tariff.calls).max(tariff.least).min(highest).max(of_instructions)
+    }
+}
+
+/// Returns the pause of a loop that has lasted for `duration`. This bounds how late a thread notices a deadline.
+pub(super) fn pause_after(duration: Nanoseconds) -> Nanoseconds {
+    // Each pause is a step of the node, so the first millisecond passes in a few.
+    let early = (duration / 2).min(MILLISECOND);
+    (duration / 16).max(early).clamp(MIN_PAUSE, MAX_PAUSE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::time::SECOND;
+
+    /// Returns how many calls a loop makes in its first ten seconds.
+    fn calls_in_ten_seconds(kind: CallKind, evidence: Evidence) -> u64 {
+        let seen = WindowSummary { evidence, steps_per_poll: 128 };
+        let price_at = |paid| Standing { seen, pause: pause_after(paid), paid }.price_of(kind);
+        (1..=10_000).map(|ms| MILLISECOND * 1_000 / price_at(ms * MILLISECOND)).sum::<u64>() / 1_000
+    }
+
+    #[test]
+    fn a_pause_is_a_sixteenth_of_a_long_loop_within_bounds() {
+        let pauses = [0, MILLISECOND, 10 * MILLISECOND, 160 * MILLISECOND, 60 * SECOND].map(pause_after);
+        assert_eq!(pauses.map(|pause| pause / MICROSECOND), [32, 500, 1_000, 10_000, 128_000]);
+    }
+
+    #[test]
+    fn more_evidence_allows_more_calls() {
+        let all = [Evidence::Waits, Evidence::Allocates, Evidence::Changes, Evidence::Works];
+        let thousands = |kind| all.map(|evidence| calls_in_ten_seconds(kind, evidence) / 1_000);
+        assert_eq!(thousands(CallKind::Syscall), [0; 4]);
+        assert_eq!(thousands(CallKind::NewText), [0; 4]);
+        assert_eq!(thousands(CallKind::ClockRead), [0; 4]);
+    }
+}
