@@ -246,6 +246,15 @@ impl Boxes {
         self.prepared.borrow().iter().flat_map(of_box).min()
     }
 
+    /// Returns the first node that has used up its CPU time.
+    pub fn node_over_cpu_limit(&self) -> Option<NodeName> {
+        let is_over = |folder: &Path| {
+            let reports = SandboxReport::read(&folder.with_extension("report"));
+            reports.into_iter().any(|report| report == SandboxReport::Exceeded(ExceededLimit::ProcessorTime))
+        };
+        self.folders().into_iter().filter(|(_, folder)| is_over(folder)).filter_map(|(name, _)| name.parse().ok()).min()
+    }
+
     /// Returns the mounts that give a node without namespaces the paths that it would have with them.
     fn emulated_mounts(&self, node: NodeName) -> io::Result<EmulatedMounts> {
         let folder = self.folder.join(node.to_string());

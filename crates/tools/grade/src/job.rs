@@ -218,6 +218,10 @@ fn reason_of_difference(difference: &GoldenDifference) -> Result<String, SystemE
 fn grade_of_report(report: SandboxReport, subject: &str, limits: &ResourceLimits) -> RunGrade {
     match report {
         SandboxReport::Refused(reason) | SandboxReport::Failed(reason) => RunGrade::NotGraded { reason },
+        // A busy machine reaches a limit of real time too.
+        SandboxReport::Exceeded(limit @ ExceededLimit::WallTime) => RunGrade::NotGraded {
+            reason: format!("{subject} {}; it hangs, or the machine is busy", limits.in_words(limit)),
+        },
         SandboxReport::Exceeded(limit) => {
             failed(&format!("{subject} {}, which exceeds the limit", limits.in_words(limit)))
         }
@@ -400,10 +404,13 @@ impl<'j> GradedRun<'j> {
     /// Returns the grade of a run that the sandbox has ended or refused.
     fn exceeded_limit(&self) -> Option<RunGrade> {
         let sent_too_much = self.monitor.is_over().then_some(SandboxReport::Exceeded(ExceededLimit::Output));
-        // Which of several servers is the first to be found over a limit depends on the machine, so none is named.
+        // Which of several servers is the first to be found over a limit depends on the machine, so only the limit of
+        // CPU time names one: its loop is what the student has to find.
         let report = self.boxes.first_violation().into_iter().chain(sent_too_much).min()?;
-        let subject = self.subject_of(&report);
-        let grade = grade_of_report(report, &subject, &self.boxes.rules.limits);
+        let grade = match report {
+            SandboxReport::Exceeded(ExceededLimit::ProcessorTime) => failed(&self.reason_of_cpu_limit()),
+            report => grade_of_report(report, &self.after_storm(self.any_node()), &self.boxes.rules.limits),
+        };
         let RunGrade::Failed { reason, .. } = &grade else { return Some(grade) };
         // Commands fail when the sandbox ends a server, but that makes no read stale.
         let is_wrong_read = |failure: &&ScriptFailure| {
@@ -418,6 +425,11 @@ impl<'j> GradedRun<'j> {
         if matches!(self.outcome.stop, Some(Verdict::Environment | Verdict::Interrupted | Verdict::Mistake)) {
             let reason = self.outcome.stopped.as_deref().and_then(|reason| reason.lines().next());
             return Ok(RunGrade::NotGraded { reason: self.without_paths(reason.unwrap_or_default()) });
+        }
+        // The node has stayed below its limit of CPU time, so it has had less than a tenth of a CPU.
+        if let Some(node) = self.outcome.slow_node {
+            let reason = format!("the machine was too busy to run {node}; grade again with fewer --jobs, and --resume");
+            return Ok(RunGrade::NotGraded { reason });
         }
         let exception =
             |(name, folder): (String, PathBuf)| Some((name.parse().ok()?, exception_in_file(&folder.join("log"))?));
@@ -446,16 +458,28 @@ impl<'j> GradedRun<'j> {
         gaps.into_iter().take(MAX_GAPS).map(shown).collect()
     }
 
-    /// Returns who has gone over a limit, after the messages that may have led to it.
-    fn subject_of(&self, report: &SandboxReport) -> String {
-        let ScriptOutcome { storm, server_messages, .. } = &self.outcome;
-        let is_of_cpu = matches!(report, SandboxReport::Exceeded(ExceededLimit::ProcessorTime));
-        if is_of_cpu && storm.is_none() && *server_messages >= MANY_MESSAGES {
-            return format!("servers sent {server_messages} messages; then a server");
+    /// Says which node has used up its CPU time, after the messages that may have led to it, and what would help.
+    fn reason_of_cpu_limit(&self) -> String {
+        let ScriptOutcome { storm, server_messages, busy_waits, .. } = &self.outcome;
+        let node = self.boxes.node_over_cpu_limit();
+        let subject = node.map_or_else(|| self.any_node().to_owned(), |node| node.to_string());
+        let used = self.boxes.rules.limits.in_words(ExceededLimit::ProcessorTime);
+        let reason = match node.and_then(|node| busy_waits.get(&node)) {
+            Some(location) => {
+                format!("{subject} {used} (--cpu-limit); it waits without blocking {location}, so add a sleep there")
+            }
+            None => format!("{subject} {used} (--cpu-limit)"),
+        };
+        if storm.is_none() && *server_messages >= MANY_MESSAGES {
+            return format!("servers sent {server_messages} messages; then {reason}");
         }
+        self.after_storm(&reason)
+    }
+
+    fn any_node(&self) -> &'static str {
         let has_clients =
             self.boxes.folders().iter().any(|(name, _)| name.parse().is_ok_and(|node: NodeName| !node.is_server()));
-        self.after_storm(if has_clients { "a server or client" } else { "a server" })
+        if has_clients { "a server or client" } else { "a server" }
     }
 
     /// Puts a storm of messages before what has ended the run. Which limit a storm reaches first tells the student nothing.

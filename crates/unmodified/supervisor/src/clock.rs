@@ -132,6 +132,11 @@ impl Clock {
         self.counter
     }
 
+    /// Returns how many reads in one microsecond show different times.
+    pub fn distinct_reads(&self) -> u64 {
+        MICROSECOND - 1 - self.node_offset
+    }
+
     /// Returns what the vDSO of a process has to show from now on.
     pub fn for_vdso(&self) -> VdsoClock {
         VdsoClock {

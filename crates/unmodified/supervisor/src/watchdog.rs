@@ -220,7 +220,8 @@ impl Watched {
             let first_cpu_ms = *run.first_cpu_ms.get_or_insert(status.processor_ms);
             status.processor_ms.saturating_sub(first_cpu_ms)
         });
-        self.is_over_limit = run.start.elapsed() > limit || cpu_limit_ms.is_some_and(|max_ms| used_ms >= Some(max_ms));
+        // A limit of CPU time asks for a result that does not depend on load, so it replaces that of real time.
+        self.is_over_limit = cpu_limit_ms.map_or_else(|| run.start.elapsed() > limit, |max_ms| used_ms >= Some(max_ms));
         let is_urgent = self.is_over_limit
             || self.is_urgent.load(Ordering::Relaxed)
             || run.debugger_stops >= DEBUGGER_STOPS_PER_INTERRUPT;

@@ -8,6 +8,7 @@ use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::finding::{Finding, Severity, VerdictPolicy, decide};
 use splitbrain_core::trace::{Event, StopReason};
+use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::supervisor::NOT_STARTED;
 
 use crate::commands::verification::check_the_unchecked;
@@ -15,7 +16,7 @@ use crate::commands::workloads::check_so_far;
 use crate::judge::{ScriptFailure, UnansweredOperations};
 use crate::run::Runner;
 use crate::state::certificate_hint;
-use splitbrain_orchestrator::{MessageStorm, Quoted, RunError};
+use splitbrain_orchestrator::{Activity, LimitReached, MessageStorm, ProtocolError, Quoted, RunError};
 
 /// The result of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,6 +45,12 @@ pub struct ScriptOutcome {
     pub unanswered: Option<UnansweredOperations>,
     /// The first storm of messages, if there was one. It comes before whatever has stopped the run.
     pub storm: Option<MessageStorm>,
+    /// Where each node has last been seen to wait without blocking.
+    #[serde(skip)]
+    pub busy_waits: BTreeMap<NodeName, String>,
+    /// The node that has stopped the run at the limit of real time for a step, while it needed the CPU.
+    #[serde(skip)]
+    pub slow_node: Option<NodeName>,
     /// The checks on which the verdict rests.
     pub checks: CheckCounts,
     /// For each name among the skipped ones, the first reason.
@@ -121,6 +128,8 @@ impl Runner {
             stop_reason: result.as_ref().err().map(RunError::stop_reason),
             unanswered: None,
             storm: self.cluster().conduct().storm.clone(),
+            busy_waits: self.cluster().conduct().busy_waits.clone(),
+            slow_node: result.as_ref().err().and_then(|error| self.slow_node(error)),
             checks: self.checks().clone(),
             skip_reasons: self.experiment.judge().skip_reasons().clone(),
             omitted_checks: self.experiment.judge().omissions(),
@@ -144,6 +153,26 @@ impl Runner {
             }
         }
         outcome
+    }
+
+    fn slow_node(&self, error: &RunError) -> Option<NodeName> {
+        let RunError::Node(failure) = error else { return None };
+        let ProtocolError::StepTimeout { activity, .. } = failure.error else { return None };
+        // A supervised program cannot sleep in real time.
+        let needs_cpu = activity == Activity::Computes || self.cluster().capabilities(failure.node).supervisor;
+        needs_cpu.then_some(failure.node)
+    }
+
+    /// Returns the loop that may have used up a limit of real time, with the remedy.
+    fn busy_wait_hint(&self, error: &RunError) -> Option<String> {
+        let waits = &self.cluster().conduct().busy_waits;
+        let (node, location) = match error {
+            RunError::Limit(LimitReached::WallTime { busy, .. }) => {
+                busy.and_then(|node| waits.get_key_value(&node)).or(waits.first_key_value())?
+            }
+            _ => waits.get_key_value(&self.slow_node(error)?)?,
+        };
+        Some(format!("{node} waits without blocking {}; a sleep in that loop saves CPU time", on_one_line(location)))
     }
 
     /// Judges the responses that clients have got, when the run cannot continue.
@@ -212,7 +241,8 @@ impl Runner {
             RunError::Node(_) => cluster.node_with_certificate_error().map(|node| certificate_hint(cluster, node)),
             RunError::System(_) | RunError::Abandoned => None,
         });
-        let hint = hint.map_or_else(String::new, |hint| format!("\n  {hint}"));
+        let hints = hint.into_iter().chain(services.describe(|| self.busy_wait_hint(error)));
+        let hint: String = hints.map(|hint| format!("\n  {hint}")).collect();
         // A report that this shows gets no failure of its own, so the error must be one that fails the run.
         let error = self.experiment.system_mut().with_service_names(|cluster| match error {
             RunError::Node(_) => cluster.explain_by_sanitizers(&error.to_string()),

@@ -52,6 +52,8 @@ pub struct Conduct {
     pub storm: Option<MessageStorm>,
     /// Each loop without a syscall, with the first node in which it was found. Clients count too.
     pub spin_loops: BTreeMap<SpinLoop, NodeName>,
+    /// Where each node has last been seen to wait without blocking, as in `at server.py:12 in main`.
+    pub busy_waits: BTreeMap<NodeName, String>,
     /// The thread of each node that its supervisor has paused for longest.
     pub paused_threads: BTreeMap<NodeName, PausedThread>,
 }
@@ -121,6 +123,10 @@ impl Conduct {
         if self.spin_loops.len() < MAX_SPIN_LOOPS {
             self.spin_loops.entry(found).or_insert(node);
         }
+    }
+
+    pub(super) fn note_busy_wait(&mut self, node: NodeName, location: String) {
+        self.busy_waits.insert(node, location);
     }
 
     pub(super) fn note_paused_thread(&mut self, node: NodeName, thread: PausedThread) {

@@ -236,6 +236,7 @@ impl SimulatedCluster {
         for observation in std::mem::take(&mut supervisor.observations) {
             match observation {
                 Observation::SpinLoop(found) => self.conduct.note_spin_loop(name, found),
+                Observation::BusyWait(location) => self.conduct.note_busy_wait(name, location),
                 Observation::PausedThread(thread) => self.conduct.note_paused_thread(name, thread),
                 Observation::FoundLoop(found) => self.note_found_loop(name, found)?,
                 Observation::Assertion(report) => {

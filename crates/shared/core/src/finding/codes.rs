@@ -778,6 +778,8 @@ codes! {
         WriteOutsideNode = "write-outside-node",
         /// In a run that has not passed, a node has looked for a file that only another node has.
         FileOfOtherNode = "file-of-other-node",
+        /// The run has started again for a spin loop, so anything that it does outside its nodes has happened twice.
+        StartedAgain = "started-again",
         /// Operations have got no response. Under `--strict` the run is undecided.
         Unanswered = "unanswered",
     }

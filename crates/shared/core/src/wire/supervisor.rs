@@ -200,6 +200,8 @@ pub enum Observation {
     SpinLoop(SpinLoop),
     /// A thread waits in a loop that changes memory, and no breakpoint has counted its rounds.
     FoundLoop(FoundLoop),
+    /// A thread waits without blocking at this place, as in `at server.py:12 in main`. That costs CPU time.
+    BusyWait(String),
     /// The pauses that were imposed on a thread have added up.
     PausedThread(PausedThread),
     /// The program has declared or evaluated an assertion. Each result of an assertion is reported once.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::io;
 
 use splitbrain_core::wire::loops::{FoundLoop, KnownLoop, LoopLocation};
-use splitbrain_core::wire::supervisor::SpinLoop;
+use splitbrain_core::wire::supervisor::{Observation, SpinLoop};
 
 use crate::abi::Address;
 use crate::arch::GeneralRegisters;
@@ -62,12 +62,13 @@ impl SpinContext<'_> {
         let anchor = cycle.states[0].pc();
         let is_same_site = self.tasks[tid].spin.site.is_some_and(|site| site.address == anchor);
         // Such a program has to read its input. One with a network may well have nothing left to do.
-        if !self.has_network {
-            if self.is_only_thread() {
-                return self.give_up(tid);
-            }
-            if !is_same_site && self.spin.described_loops < MAX_DESCRIBED_LOOPS {
-                self.report_loop(tid, SpinLoop::Parked)?;
+        if !self.has_network && self.is_only_thread() {
+            return self.give_up(tid);
+        }
+        if !is_same_site && self.spin.described_loops < MAX_DESCRIBED_LOOPS {
+            let location = self.report_wait(tid)?;
+            if !self.has_network {
+                self.spin.observations.push(Observation::SpinLoop(SpinLoop::Parked(location)));
             }
         }
 
@@ -172,7 +173,8 @@ impl SpinContext<'_> {
             // The first preemption is always reported, because the run may not repeat.
             if !self.spin.has_preempted || self.spin.described_loops < MAX_DESCRIBED_LOOPS {
                 self.spin.has_preempted = true;
-                self.report_loop(tid, SpinLoop::Preempted)?;
+                let location = self.report_wait(tid)?;
+                self.spin.observations.push(Observation::SpinLoop(SpinLoop::Preempted(location)));
             }
         }
         Ok(self.pause(tid, false))
@@ -192,7 +194,7 @@ impl SpinContext<'_> {
             return self.preempt(tid);
         }
         let description = self.describe_location(tid)?;
-        self.spin.found_loops.push(FoundLoop { place: location, description });
+        self.spin.observations.push(Observation::FoundLoop(FoundLoop { place: location, description }));
         self.spin.known_loops.push(known);
         Ok(self.pause(tid, false))
     }
@@ -208,11 +210,12 @@ impl SpinContext<'_> {
         Ok(Suspension::GiveUp(format!("is computing without ever blocking{suffix}")))
     }
 
-    fn report_loop(&mut self, tid: Tid, kind: fn(Option<String>) -> SpinLoop) -> io::Result<()> {
+    /// Tells the master where a thread waits, and returns that place.
+    fn report_wait(&mut self, tid: Tid) -> io::Result<Option<String>> {
         self.spin.described_loops += 1;
         let location = self.describe_location(tid)?;
-        self.spin.unreported_loops.push(kind(location));
-        Ok(())
+        self.spin.observations.extend(location.clone().map(Observation::BusyWait));
+        Ok(location)
     }
 }
 

@@ -8,8 +8,8 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use splitbrain_core::wire::loops::{FoundLoop, KnownLoop};
-use splitbrain_core::wire::supervisor::{Observation, PausedThread, SpinLoop};
+use splitbrain_core::wire::loops::KnownLoop;
+use splitbrain_core::wire::supervisor::Observation;
 
 use crate::abi::{Address, Plain as _};
 use crate::arch::{BreakpointCode, GeneralRegisters};
@@ -35,14 +35,12 @@ pub struct NodeSpin {
     pub(super) prolonged: BTreeMap<Tid, ProlongedWait>,
     /// Whether a preemption has been reported.
     pub(super) has_preempted: bool,
-    /// How many loops have been described, and those of which the master has not been told.
+    /// How many loops without a syscall have been described.
     pub(super) described_loops: usize,
-    pub(super) unreported_loops: Vec<SpinLoop>,
-    /// The loops without a cycle, and those of which the master has not been told.
+    /// The loops without a cycle.
     pub(super) known_loops: Vec<KnownLoop>,
-    pub(super) found_loops: Vec<FoundLoop>,
-    /// The sums of pauses of which the master has not been told.
-    pub(super) paused_threads: Vec<PausedThread>,
+    /// What the master has not been told yet.
+    pub(super) observations: Vec<Observation>,
     /// The number of the current step.
     pub(super) step: u64,
 }
@@ -65,10 +63,7 @@ impl NodeSpin {
 
     /// Removes and returns what the master has not been told yet.
     pub fn take_observations(&mut self) -> impl Iterator<Item = Observation> {
-        let found = self.found_loops.drain(..).map(Observation::FoundLoop);
-        let described = self.unreported_loops.drain(..).map(Observation::SpinLoop);
-        let paused = self.paused_threads.drain(..).map(Observation::PausedThread);
-        found.chain(described).chain(paused)
+        self.observations.drain(..)
     }
 
     /// Notes that the watchdog has sent an interrupt to a thread.

@@ -14,6 +14,7 @@ use crate::ids::{Fd, Tid};
 use crate::memory::UserMemory;
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
+use crate::syscalls::cost_of;
 
 /// Two writes are the same if they agree in so many bytes.
 const COMPARED_BYTES: u64 = 256;
@@ -29,6 +30,26 @@ pub(super) const READS: [i64; 7] = [
     libc::SYS_accept4,
 ];
 
+/// Returns whether a syscall is neither a repetition nor new.
+pub(super) fn is_neutral(number: i64) -> bool {
+    // Runtimes make these for locks, memory and ids, while they wait and while they work.
+    const OF_RUNTIMES: [i64; 6] =
+        [libc::SYS_futex, libc::SYS_getpid, libc::SYS_gettid, libc::SYS_getrandom, libc::SYS_mmap, libc::SYS_madvise];
+    // A stop that only a simulated disk needs must not change the schedule.
+    OF_RUNTIMES.contains(&number) || cost_of(number) == 0
+}
+
+/// Returns whether a syscall says by itself that the thread is waiting: a yield, or a poll with a zero timeout.
+pub(super) fn is_impatient(syscall: &Registers) -> bool {
+    let [_, _, third, fourth, ..] = syscall.args();
+    match syscall.number() {
+        libc::SYS_sched_yield => true,
+        arch::SYS_poll => third as i32 == 0,
+        arch::SYS_epoll_wait | libc::SYS_epoll_pwait => fourth as i32 == 0,
+        _ => false,
+    }
+}
+
 /// A hash of what a call does. Pointers are left out, because a runtime may use new buffers in each round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Fingerprint(u64);
@@ -43,25 +64,31 @@ impl Fingerprint {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Call {
-    /// It belongs to any loop: a read of a clock, or a yield.
-    Idle,
+    /// These two belong to any loop.
+    ReadClock,
+    Yield,
     /// It belongs to a loop that has made it recently.
     Request(Fingerprint),
-    /// Likewise, whatever the bytes are.
-    Write { target: Fingerprint, bytes: Fingerprint },
+    /// Likewise, whatever the bytes are. It counts once for each line.
+    Write {
+        target: Fingerprint,
+        bytes: Fingerprint,
+        lines: u64,
+    },
     /// It takes data from a stream, and so ends any loop.
     Input,
 }
 
 impl Call {
     /// Describes any syscall that is not one of [`READS`].
-    pub fn of_syscall(syscall: &Registers, memory: UserMemory<'_>) -> Self {
+    pub fn of_syscall(syscall: &Registers, lines: u64, memory: UserMemory<'_>) -> Self {
         let number = syscall.number();
         // The syscall itself reports a bad pointer.
         let path_at = |address: Address| memory.read_string(address, libc::PATH_MAX as usize).unwrap_or_default();
         let write_of = |start: Address, length: u64| Self::Write {
             target: Fingerprint::of((number, syscall.fd().0)),
             bytes: Fingerprint::of((length, memory.read_prefix(start, length.min(COMPARED_BYTES) as usize))),
+            lines,
         };
         let TransferArgs { pointer, count, .. } = syscall.decode();
         match number {
@@ -69,8 +96,8 @@ impl Call {
             | libc::SYS_clock_gettime
             | libc::SYS_gettimeofday
             | libc::SYS_times
-            | libc::SYS_getrusage
-            | libc::SYS_sched_yield => Self::Idle,
+            | libc::SYS_getrusage => Self::ReadClock,
+            libc::SYS_sched_yield => Self::Yield,
             libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto => write_of(pointer, count),
             libc::SYS_writev | libc::SYS_pwritev => match memory.read::<Iovec>(pointer) {
                 Ok(first) => write_of(first.iov_base, first.iov_len),

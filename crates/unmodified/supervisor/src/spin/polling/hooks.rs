@@ -5,7 +5,7 @@ use std::io;
 use nix::libc;
 use splitbrain_core::base::Span;
 use splitbrain_core::base::log_target::SCHEDULER;
-use splitbrain_core::wire::supervisor::PausedThread;
+use splitbrain_core::wire::supervisor::{Observation, PausedThread};
 
 use crate::arguments::TransferArgs;
 use crate::ids::{Fd, Tid};
@@ -13,11 +13,11 @@ use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
 use crate::spin::idling::may_wait_for_gil;
 use crate::spin::inspection::Computation;
-use crate::spin::polling::calls::{Call, READS};
+use crate::spin::polling::calls::{Call, READS, is_impatient, is_neutral};
+use crate::spin::polling::evidence::Evidence;
 use crate::spin::polling::pace::PollingLoop;
-use crate::spin::polling::prices::SYSCALLS_PER_PAUSE;
 use crate::spin::polling::recurrence::RecurrenceCheck;
-use crate::spin::polling::window::{Window, WindowSummary};
+use crate::spin::polling::window::{Window, WindowLength};
 use crate::spin::tracer::ProbeEnd;
 use crate::state::Supervisor;
 use crate::syscalls::name_of;
@@ -28,8 +28,11 @@ use crate::wait::{Stop, WaitReason};
 
 /// A shorter wait ends no loop. This is the default timer slack of Linux.
 const MIN_REST: Nanoseconds = 50 * MICROSECOND;
+/// A syscall that says that a thread is waiting uses up so many free calls.
+const WEIGHT_OF_IMPATIENCE: u64 = 50;
 /// A program that buffers its output writes many lines with one syscall.
 const BYTES_PER_LINE: u64 = 64;
+const MAX_LINES_PER_WRITE: u64 = 128;
 
 /// Calls.
 impl Supervisor {
@@ -39,19 +42,18 @@ impl Supervisor {
         if self.tasks[tid].is_retrying(syscall) || !self.tasks.process_of(tid).has_execed() {
             return false;
         }
-        // Locks are part of any loop, and a pause at one would hold up other threads.
-        if syscall.number() == libc::SYS_futex {
+        if is_neutral(syscall.number()) {
             return false;
         }
-        let weight = self.weight_of(tid, syscall);
-        if self.take_free_calls(tid, weight) {
+        let lines = self.printed_lines(tid, syscall);
+        if self.take_free_calls(tid, if is_impatient(syscall) { WEIGHT_OF_IMPATIENCE } else { lines }) {
             return false;
         }
         let call = match READS.contains(&syscall.number()).then(|| self.descriptor(tid, syscall.fd())) {
             Some(Ok(file)) => Call::of_read(tid, &file),
-            Some(Err(_)) | None => Call::of_syscall(syscall, self.memory(tid)),
+            Some(Err(_)) | None => Call::of_syscall(syscall, lines, self.memory(tid)),
         };
-        let Some(pause) = self.count_call_in_loop(tid, syscall, call, weight) else { return false };
+        let Some(pause) = self.count_call_in_loop(tid, syscall, call) else { return false };
         self.pause_poller(tid, syscall.rewound(), pause);
         true
     }
@@ -61,7 +63,7 @@ impl Supervisor {
         if self.take_free_calls(tid, 1) {
             return None;
         }
-        self.count_call_in_loop(tid, registers, Call::Idle, 1)
+        self.count_call_in_loop(tid, registers, Call::ReadClock)
     }
 
     /// Counts calls, and returns true, if the thread has that many free ones left.
@@ -79,23 +81,19 @@ impl Supervisor {
         self.tasks[tid].spin.pace.has_free_calls(calls)
     }
 
-    /// Returns for how many calls a syscall counts.
-    fn weight_of(&self, tid: Tid, syscall: &Registers) -> u64 {
+    /// Returns about how many lines a syscall writes to the node's output, but at least 1.
+    fn printed_lines(&self, tid: Tid, syscall: &Registers) -> u64 {
         let fd = syscall.fd();
         let TransferArgs { count, .. } = syscall.decode();
-        match syscall.number() {
-            // A yield says that the thread waits.
-            libc::SYS_sched_yield => SYSCALLS_PER_PAUSE,
-            libc::SYS_write if matches!(fd, Fd(1 | 2)) && count > BYTES_PER_LINE => {
-                let is_output = self.descriptor(tid, fd).is_ok_and(|file| self.captured_output.contains(file.inode));
-                if is_output { count.min(1 << 16) / BYTES_PER_LINE } else { 1 }
-            }
-            _ => 1,
+        let is_long = syscall.number() == libc::SYS_write && matches!(fd, Fd(1 | 2)) && count > BYTES_PER_LINE;
+        if is_long && self.descriptor(tid, fd).is_ok_and(|file| self.captured_output.contains(file.inode)) {
+            return (count / BYTES_PER_LINE).min(MAX_LINES_PER_WRITE);
         }
+        1
     }
 
-    fn count_call_in_loop(&mut self, tid: Tid, registers: &Registers, call: Call, weight: u64) -> Option<Nanoseconds> {
-        let pause = self.tasks[tid].spin.pace.count_call(call, weight, self.clock.now());
+    fn count_call_in_loop(&mut self, tid: Tid, registers: &Registers, call: Call) -> Option<Nanoseconds> {
+        let pause = self.tasks[tid].spin.pace.count_call(call, self.clock.now());
         if let Some(window) = self.window_mut(tid).filter(|_| pause.is_none()) {
             window.count_stop(registers);
         }
@@ -150,7 +148,7 @@ impl Supervisor {
         let location = thread.spin.pace.location.clone();
         let location = location.unwrap_or_else(|| format!("in {}", name_of(thread.last_syscall)));
         let report = PausedThread { name: self.thread_name(tid), location, paused: Span(paused / MICROSECOND) };
-        self.spin.paused_threads.push(report);
+        self.spin.observations.push(Observation::PausedThread(report));
     }
 
     /// Ends the loop of a thread that blocks, unless the wait may be part of that loop.
@@ -175,7 +173,7 @@ impl Supervisor {
         if spin.futex_wait_start.take().is_some_and(|start| start + MIN_REST <= now) {
             spin.pace.rest(now);
         }
-        if spin.pace.is_observation_due() {
+        if spin.pace.is_observation_due(now) {
             spin.pace.current.as_mut().expect("the thread is polling").check = Some(RecurrenceCheck::default());
         }
         self.limit_clock_reads(tid);
@@ -183,7 +181,7 @@ impl Supervisor {
 
     fn limit_clock_reads(&mut self, tid: Tid) {
         let pace = &mut self.tasks[tid].spin.pace;
-        let Some(reads) = pace.allow_reads(self.clock.now()) else { return };
+        let Some(reads) = pace.allow_reads(self.clock.distinct_reads(), self.clock.now()) else { return };
         let is_checked = pace.current.as_ref().is_some_and(|it| it.check.is_some());
         self.refresh_vdso_clock(tid);
         let process = self.tasks.process_of_mut(tid);
@@ -203,10 +201,14 @@ impl Supervisor {
         };
         match check.add_poll(self.tasks.process_of(tid), tid, registers) {
             None => self.loop_mut(tid).check = Some(check),
-            Some(true) => self.tasks[tid].spin.pace.end_observation(WindowSummary::default(), 0, self.clock.now()),
-            Some(false) => {
+            Some(recurs) => {
                 self.tasks.process_of_mut(tid).remove_patches();
-                self.loop_mut(tid).window = Some(Window::for_thread(&self.tasks, tid));
+                let length = match self.tasks[tid].spin.pace.deserves_long_window(self.clock.now()) {
+                    _ if recurs => WindowLength::Location,
+                    true => WindowLength::Long,
+                    false => WindowLength::Short,
+                };
+                self.loop_mut(tid).window = Some(Window::for_thread(&self.tasks, tid, length));
             }
         }
         true
@@ -268,7 +270,10 @@ impl Supervisor {
         if self.tasks[tid].spin.pace.is_first_observation()
             && let Some(address) = window.loop_address()
         {
-            self.tasks[tid].spin.pace.location = self.spin_context().describe_loop_at(tid, address)?;
+            let location = self.spin_context().describe_loop_at(tid, address)?;
+            let of_wait = location.clone().filter(|_| summary.evidence != Evidence::Works);
+            self.spin.observations.extend(of_wait.map(Observation::BusyWait));
+            self.tasks[tid].spin.pace.location = location;
         }
         self.tasks[tid].spin.pace.end_observation(summary, window.steps(), self.clock.now());
         // The watchdog has followed the copy that tells the location. The single steps must not count either.

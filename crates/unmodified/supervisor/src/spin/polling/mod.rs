@@ -15,7 +15,7 @@
 //! | `pace.rs` | finds a thread's loop, and decides when it pauses and when it is observed |
 //! | `prices.rs` | what a call costs |
 //! | `calls.rs` | says which calls are the same |
-//! | `recurrence.rs` | proves that a thread waits, which saves most windows |
+//! | `recurrence.rs` | proves that a thread waits, so that its window can be short |
 //! | `observing.rs`, `window.rs`, `evidence.rs` | record instructions, and find progress in them |
 //!
 //! Deliberately missing: a proof. Allocating garbage looks like filling an array, so weak evidence lowers prices little.

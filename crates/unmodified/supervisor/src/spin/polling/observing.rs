@@ -9,7 +9,7 @@ use crate::maps::mappings_in;
 use crate::process::is_ignored;
 use crate::registers::Registers;
 use crate::spin::polling::evidence::Heap;
-use crate::spin::polling::window::Window;
+use crate::spin::polling::window::{Window, WindowLength};
 use crate::spin::runtimes::runtime_of;
 use crate::spin::state::LoopRuntime;
 use crate::spin::stepping::Stepper;
@@ -18,7 +18,7 @@ use crate::tasks::Tasks;
 use crate::tracing::{Signal, TraceEvent, Until, WaitStatus, is_in_syscall};
 
 impl Window {
-    pub fn for_thread(tasks: &Tasks, tid: Tid) -> Self {
+    pub fn for_thread(tasks: &Tasks, tid: Tid, length: WindowLength) -> Self {
         let mappings = mappings_in(tid.as_pid(), &(0..Address::MAX));
         // Runtimes with a JIT compiler have a garbage collector.
         let has_jit = mappings.iter().any(|mapping| mapping.access.contains('x') && mapping.path.is_none());
@@ -28,7 +28,7 @@ impl Window {
             _ => Heap::Reused,
         };
         let vdso = mappings.into_iter().find(|mapping| mapping.path.as_deref() == Some("[vdso]"));
-        Self::new(vdso.map_or(0..0, |mapping| mapping.addresses), heap)
+        Self::new(vdso.map_or(0..0, |mapping| mapping.addresses), heap, length)
     }
 
     /// Steps a thread until the window is full. `sees_syscalls` passes on the stops at their entries and exits.

@@ -2,26 +2,32 @@
 
 use std::collections::VecDeque;
 
-use crate::spin::polling::calls::{Call, Fingerprint};
+use crate::spin::polling::calls::Call;
 use crate::spin::polling::evidence::Evidence;
-use crate::spin::polling::prices::{CallKind, SYSCALLS_PER_PAUSE, Standing, pause_after};
+use crate::spin::polling::prices::{CallKind, READS_PER_PAUSE, Standing, pause_after};
 use crate::spin::polling::recurrence::{READS_PER_POLL, RecurrenceCheck};
 use crate::spin::polling::window::{Window, WindowSummary};
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, SECOND};
-use crate::vdso::READS_PER_INSTANT;
 
 /// Comparing calls is slow, so it begins only after so many without a block.
 const FREE_CALLS: u64 = 1_000;
 /// A call is a repetition if it is among so many calls before it.
 const RECENT_CALLS: usize = 64;
+/// With more new calls and no pause between them, a thread is not in a loop.
+const MAX_NEW_CALLS: usize = 32;
+/// The first pause for reads of the clock. A real machine needs about this long for them.
+const TIME_OF_FREE_READS: Nanoseconds = 32 * MICROSECOND;
 /// Work is paced like a wait for this long, which is below any usual timeout. Observations are slow, so this delay
 /// doubles with each one that shows no work.
 const FIRST_OBSERVATION_AFTER: Nanoseconds = 32 * MILLISECOND;
+/// Likewise for the sum of many short loops without a block.
+const MAX_UNOBSERVED_DELAY: Nanoseconds = 2 * SECOND;
 /// The least interval between the observations of one wait.
 const MIN_INTERVAL_IN_WAIT: Nanoseconds = 2 * SECOND;
 /// Each single step delays the next observation by this. That bounds their share of the CPU time of a long loop.
 const WORK_PER_STEP: Nanoseconds = 16 * MICROSECOND;
 const WAIT_PER_STEP: Nanoseconds = 500 * MICROSECOND;
+const LONG_WINDOW_AFTER: Nanoseconds = 500 * MILLISECOND;
 /// The least sum of a thread's pauses that the master is told.
 const FIRST_REPORT_AFTER: Nanoseconds = 250 * MILLISECOND;
 
@@ -40,20 +46,23 @@ pub(in crate::spin) struct ThreadPace {
     last_rest: Nanoseconds,
     last_report: Nanoseconds,
     next_observation: Nanoseconds,
+    /// The single steps of its last observation.
+    observed_steps: u64,
 }
 
-/// The calls of a thread that have all been repetitions so far.
+/// The calls of a thread that may be a loop. Once it has paused, they have all been repetitions.
 #[derive(Default)]
 pub(super) struct PollingLoop {
-    /// The oldest first. `None` stands for a call that belongs to any loop.
-    recent: VecDeque<Option<Call>>,
+    /// The oldest first.
+    recent: VecDeque<Call>,
+    new_calls: usize,
     first_pause: Option<Nanoseconds>,
     /// What its calls have cost since the last pause.
     debt: Nanoseconds,
     /// How many reads of the clock the vDSO has been allowed.
     allowed_reads: u64,
     was_observed: bool,
-    /// An observation begins with this check. If that fails, a window follows.
+    /// An observation begins with this check. A window follows.
     pub check: Option<RecurrenceCheck>,
     pub window: Option<Window>,
 }
@@ -70,6 +79,7 @@ impl Default for ThreadPace {
             last_rest: 0,
             last_report: 0,
             next_observation: FIRST_OBSERVATION_AFTER,
+            observed_steps: 0,
         }
     }
 }
@@ -103,7 +113,8 @@ impl ThreadPace {
         self.uncompared_calls = if ended.duration(now) >= MILLISECOND { FREE_CALLS } else { 0 };
         // It may go on to work.
         let delay = FIRST_OBSERVATION_AFTER.saturating_mul(2_u64.saturating_pow(self.waits));
-        if self.seen.evidence != Evidence::Works {
+        let delay = delay.max(self.observed_steps * WORK_PER_STEP);
+        if self.seen.evidence < Evidence::Changes {
             self.next_observation = self.next_observation.min(self.paused.saturating_add(delay));
         }
     }
@@ -114,38 +125,39 @@ impl ThreadPace {
         Standing { seen: self.seen, pause: pause_after(duration), paid: self.paused - self.last_rest }
     }
 
-    /// Counts a call as `weight` calls. Returns how long the thread must first pause, if so. It then calls again.
-    pub(super) fn count_call(&mut self, call: Call, weight: u64, now: Nanoseconds) -> Option<Nanoseconds> {
+    /// Counts a call. Returns how long the thread must first pause, if so. It then calls again.
+    pub(super) fn count_call(&mut self, call: Call, now: Nanoseconds) -> Option<Nanoseconds> {
         let standing = self.standing(now);
         let current = self.current.get_or_insert_default();
-        if call == Call::Input || current.is_known() && !current.includes(call) {
-            self.end_loop(now);
-            return None;
-        }
-        if current.is_known() && !current.is_observed() {
+        if current.is_new(call) {
+            current.new_calls += 1;
+            current.debt = 0;
+            if call == Call::Input || current.first_pause.is_some() || current.new_calls > MAX_NEW_CALLS {
+                self.end_loop(now);
+                return None;
+            }
+        } else if !current.is_observed() {
             if current.debt >= standing.pause {
                 return Some(current.take_debt(now));
             }
-            let has_new_text = matches!(call, Call::Write { .. }) && !current.recent.contains(&Some(call));
-            let kind = if has_new_text { CallKind::NewText } else { CallKind::Syscall };
-            current.debt += weight * standing.price_of(kind);
+            current.debt += current.price_of(call, standing);
         }
-        current.remember(call, weight);
+        current.remember(call, 1);
         None
     }
 
     /// Counts the reads of the clock that the vDSO has been allowed. Returns how long the thread pauses.
     pub(super) fn count_reads(&mut self, now: Nanoseconds) -> Nanoseconds {
-        let standing = self.standing(now);
+        let price = self.standing(now).price_of(CallKind::ClockRead);
         let current = self.current.get_or_insert_default();
-        let price = standing.price_of(CallKind::ClockRead);
-        current.debt += (current.allowed_reads * price).max(pause_after(0));
-        current.remember(Call::Idle, SYSCALLS_PER_PAUSE);
+        current.debt += (current.allowed_reads * price).max(TIME_OF_FREE_READS);
+        // A syscall that comes only after many reads, as at each tick, is new each time.
+        current.remember(Call::ReadClock, RECENT_CALLS / 4);
         current.take_debt(now)
     }
 
     /// Returns how often the thread may read the clock before its next pause, if it is polling.
-    pub(super) fn allow_reads(&mut self, now: Nanoseconds) -> Option<u64> {
+    pub(super) fn allow_reads(&mut self, distinct_reads: u64, now: Nanoseconds) -> Option<u64> {
         if !self.is_polling() {
             return None;
         }
@@ -155,13 +167,23 @@ impl ThreadPace {
             return Some(READS_PER_POLL);
         }
         let affordable = standing.pause / standing.price_of(CallKind::ClockRead);
-        current.allowed_reads = affordable.clamp(1, READS_PER_INSTANT);
+        // Work may use its timestamps as keys.
+        current.allowed_reads = affordable.clamp(1, distinct_reads.max(READS_PER_PAUSE));
         Some(current.allowed_reads)
     }
 
-    pub(super) fn is_observation_due(&self) -> bool {
-        let may_observe = self.is_polling() && self.current.as_ref().is_some_and(|it| !it.is_observed());
-        may_observe && self.paused >= self.next_observation
+    pub(super) fn is_observation_due(&self, now: Nanoseconds) -> bool {
+        let Some(current) = self.current.as_ref().filter(|it| it.first_pause.is_some()) else { return false };
+        // Short loops delay a thread only if they add up.
+        let is_delayed =
+            current.duration(now) >= FIRST_OBSERVATION_AFTER || self.paused - self.last_rest >= MAX_UNOBSERVED_DELAY;
+        // These cost CPU time if the thread has gone on to wait.
+        let has_low_prices = self.seen.evidence != Evidence::Waits;
+        (is_delayed || has_low_prices) && !current.is_observed() && self.paused >= self.next_observation
+    }
+
+    pub(super) fn deserves_long_window(&self, now: Nanoseconds) -> bool {
+        self.current.as_ref().is_some_and(|it| it.duration(now) >= LONG_WINDOW_AFTER)
     }
 
     pub(super) fn is_first_observation(&self) -> bool {
@@ -176,6 +198,7 @@ impl ThreadPace {
         current.was_observed = true;
         // Rounding keeps a few instructions more or less from moving the next observation.
         let steps = steps.next_power_of_two() as u64;
+        self.observed_steps = steps;
         let delay = if seen.evidence == Evidence::Works {
             self.waits = 0;
             (3 * (self.paused - self.last_rest)).max(steps * WORK_PER_STEP)
@@ -208,35 +231,33 @@ impl PollingLoop {
         self.check.is_some() || self.window.is_some()
     }
 
-    /// Returns whether enough calls have been seen to tell a new one.
-    fn is_known(&self) -> bool {
-        self.recent.len() == RECENT_CALLS
+    fn is_new(&self, call: Call) -> bool {
+        match call {
+            Call::ReadClock | Call::Yield => false,
+            Call::Input => true,
+            Call::Request(_) => !self.recent.contains(&call),
+            Call::Write { target, .. } => {
+                !self.recent.iter().any(|recent| matches!(recent, Call::Write { target: same, .. } if *same == target))
+            }
+        }
     }
 
-    fn includes(&self, call: Call) -> bool {
-        let Some(wanted) = call.identity() else { return true };
-        self.recent.iter().flatten().any(|recent| recent.identity() == Some(wanted))
+    fn price_of(&self, call: Call, standing: Standing) -> Nanoseconds {
+        match call {
+            Call::Yield => standing.price_of(CallKind::Yield),
+            Call::Write { lines, .. } if self.recent.contains(&call) => lines * standing.price_of(CallKind::Syscall),
+            Call::Write { lines, .. } => lines * standing.price_of(CallKind::NewText),
+            Call::ReadClock | Call::Request(_) | Call::Input => standing.price_of(CallKind::Syscall),
+        }
     }
 
-    fn remember(&mut self, call: Call, weight: u64) {
-        // A heavy call takes the room of several, but must not displace the rest of its round.
-        let padding = std::iter::repeat_n(None, weight.min(SYSCALLS_PER_PAUSE) as usize - 1);
-        self.recent.extend(padding.chain([Some(call)]));
+    fn remember(&mut self, call: Call, times: usize) {
+        self.recent.extend(std::iter::repeat_n(call, times));
         self.recent.drain(..self.recent.len().saturating_sub(RECENT_CALLS));
     }
 
     fn take_debt(&mut self, now: Nanoseconds) -> Nanoseconds {
         self.first_pause.get_or_insert(now);
         std::mem::take(&mut self.debt)
-    }
-}
-
-impl Call {
-    /// Returns `None` for a call that no loop has to include.
-    fn identity(self) -> Option<Fingerprint> {
-        match self {
-            Self::Request(identity) | Self::Write { target: identity, .. } => Some(identity),
-            Self::Idle | Self::Input => None,
-        }
     }
 }

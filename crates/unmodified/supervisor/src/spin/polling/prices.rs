@@ -5,10 +5,10 @@ use crate::spin::polling::window::WindowSummary;
 use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds};
 
 /// The calls that a thread makes between two pauses at the highest price. Most rounds of a loop have fewer.
-pub(super) const SYSCALLS_PER_PAUSE: u64 = 16;
-const READS_PER_PAUSE: u64 = 256;
-/// A real machine needs about this long for a thousand reads of the clock.
-const MIN_PAUSE: Nanoseconds = 32 * MICROSECOND;
+const SYSCALLS_PER_PAUSE: u64 = 16;
+pub(super) const READS_PER_PAUSE: u64 = 256;
+const YIELDS_PER_PAUSE: u64 = 1;
+const MIN_PAUSE: Nanoseconds = 250 * MICROSECOND;
 const MAX_PAUSE: Nanoseconds = 128 * MILLISECOND;
 /// The node's CPU has 2 GHz.
 const STEPS_PER_NANOSECOND: u64 = 2;
@@ -20,6 +20,8 @@ pub(super) enum CallKind {
     Syscall,
     /// A write with new bytes. It may be a counter of attempts, or the output of work.
     NewText,
+    /// A lock may yield a fixed number of times before it blocks, which looks like work.
+    Yield,
 }
 
 /// A price that starts at `least`, and later grows in proportion to what the thread has paid.
@@ -32,9 +34,10 @@ struct Tariff {
 impl Tariff {
     /// Returns `None` if the call has the highest price.
     fn of(kind: CallKind, evidence: Evidence) -> Option<Self> {
-        use CallKind::{ClockRead, NewText, Syscall};
+        use CallKind::{ClockRead, NewText, Syscall, Yield};
         let (least, calls) = match (kind, evidence) {
-            (ClockRead | Syscall, Evidence::Waits) => return None,
+            (ClockRead | Syscall | Yield, Evidence::Waits) => return None,
+            (Yield, _) => (250 * MICROSECOND, 1 << 14),
             (ClockRead, Evidence::Allocates) => (1, 1 << 19),
             (ClockRead, Evidence::Changes) => (1, 1 << 22),
             (ClockRead, Evidence::Works) => (1, 1 << 27),
@@ -59,7 +62,11 @@ pub(super) struct Standing {
 
 impl Standing {
     pub fn price_of(self, kind: CallKind) -> Nanoseconds {
-        let calls_per_pause = if kind == CallKind::ClockRead { READS_PER_PAUSE } else { SYSCALLS_PER_PAUSE };
+        let calls_per_pause = match kind {
+            CallKind::ClockRead => READS_PER_PAUSE,
+            CallKind::Syscall | CallKind::NewText => SYSCALLS_PER_PAUSE,
+            CallKind::Yield => YIELDS_PER_PAUSE,
+        };
         let highest = self.pause.div_ceil(calls_per_pause);
         let Some(tariff) = Tariff::of(kind, self.seen.evidence) else { return highest };
         let of_instructions = self.seen.steps_per_poll / STEPS_PER_NANOSECOND;
@@ -89,7 +96,7 @@ mod tests {
     #[test]
     fn a_pause_is_a_sixteenth_of_a_long_loop_within_bounds() {
         let pauses = [0, MILLISECOND, 10 * MILLISECOND, 160 * MILLISECOND, 60 * SECOND].map(pause_after);
-        assert_eq!(pauses.map(|pause| pause / MICROSECOND), [32, 500, 1_000, 10_000, 128_000]);
+        assert_eq!(pauses.map(|pause| pause / MICROSECOND), [250, 500, 1_000, 10_000, 128_000]);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Checks whether the registers and all memory of a polling thread recur while its clock stands still.
 //!
-//! Such a thread certainly waits. The check costs a few copies of its memory, which is far less than a window does.
+//! Such a thread certainly waits. The check costs a few copies of its memory, which is far less than a whole window does.
 
 use crate::arch::GeneralRegisters;
 use crate::ids::Tid;

@@ -12,9 +12,12 @@ use crate::spin::waiting::ExecutedInstruction;
 
 /// A window has so many rounds, unless it reaches one of the limits first.
 const ROUNDS: usize = 6;
-const MAX_STEPS: usize = 1 << 16;
+const STEPS_OF_SHORT_WINDOW: usize = 1 << 14;
+const STEPS_OF_LONG_WINDOW: usize = 1 << 16;
 /// Short rounds are cheap, so a window has more of them.
 const MIN_STEPS: usize = 1 << 11;
+/// So many steps lead from a poll back to the function with the loop.
+const STEPS_FOR_LOCATION: usize = 1 << 7;
 const MAX_POLLS_PER_KIND: usize = 32;
 /// A loop with no more instructions than these does little but poll.
 const MIN_STEPS_PER_POLL: u64 = 64;
@@ -23,6 +26,14 @@ const STEPS_OF_WORK: usize = 1 << 15;
 /// The length that is assumed of longer rounds. It allows 5,000 of them in a second.
 const ASSUMED_STEPS_OF_WORK: u64 = 400_000;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum WindowLength {
+    /// The thread is known to wait, so the window only has to show where.
+    Location,
+    Short,
+    Long,
+}
+
 /// The instructions that a thread has executed since its observation began.
 pub(super) struct Window {
     /// The code of the vDSO is left out, because it counts the reads of the clock.
@@ -30,6 +41,7 @@ pub(super) struct Window {
     vdso: Range<Address>,
     is_in_vdso: bool,
     heap: Heap,
+    length: WindowLength,
     reads: usize,
     stops: usize,
     /// The positions of the stops, by stack pointer and program counter. A round has each at least once.
@@ -69,12 +81,13 @@ pub(super) struct WindowSummary {
 }
 
 impl Window {
-    pub fn new(vdso: Range<Address>, heap: Heap) -> Self {
+    pub fn new(vdso: Range<Address>, heap: Heap, length: WindowLength) -> Self {
         Self {
             instructions: Vec::new(),
             vdso,
             is_in_vdso: false,
             heap,
+            length,
             reads: 0,
             stops: 0,
             stop_positions: BTreeSet::new(),
@@ -107,14 +120,22 @@ impl Window {
     }
 
     pub fn is_full(&self) -> bool {
+        if self.length == WindowLength::Location {
+            return self.steps() >= STEPS_FOR_LOCATION;
+        }
         let polls = self.reads + self.stops;
         let kinds_of_polls = self.stop_positions.len().max(1);
         let rounds = if self.stops > 0 { self.stops / kinds_of_polls } else { self.reads };
         let has_rounds = rounds >= ROUNDS && self.steps() >= MIN_STEPS.max(ROUNDS * self.first_round.steps);
-        let is_at_limit = polls >= MAX_POLLS_PER_KIND * kinds_of_polls
-            || self.steps() >= MAX_STEPS
-            || self.steps_since_poll >= STEPS_OF_WORK;
+        let is_at_limit =
+            polls >= MAX_POLLS_PER_KIND * kinds_of_polls || self.is_cut() || self.steps_since_poll >= STEPS_OF_WORK;
         has_rounds || is_at_limit
+    }
+
+    fn is_cut(&self) -> bool {
+        // Without a poll, a short window goes on until it shows whether the round is long enough to be work.
+        let is_short = self.length == WindowLength::Short && self.steps_since_poll < STEPS_OF_SHORT_WINDOW / 2;
+        self.steps() >= if is_short { STEPS_OF_SHORT_WINDOW } else { STEPS_OF_LONG_WINDOW }
     }
 
     pub fn steps(&self) -> usize {
@@ -127,6 +148,9 @@ impl Window {
     }
 
     pub fn summarize(&self) -> WindowSummary {
+        if self.length == WindowLength::Location {
+            return WindowSummary::default();
+        }
         if self.steps_since_poll >= STEPS_OF_WORK {
             return WindowSummary { evidence: Evidence::Works, steps_per_poll: ASSUMED_STEPS_OF_WORK };
         }
@@ -134,7 +158,7 @@ impl Window {
         // Rounding keeps a few instructions more or less, as with another version of libc, from changing the schedule.
         let steps_per_poll = 1 << (mean as u64).max(MIN_STEPS_PER_POLL).ilog2();
         let mut evidence = evidence_in(&self.instructions, self.heap);
-        if self.steps() >= MAX_STEPS {
+        if self.is_cut() {
             // The window may have too few rounds to show a counter.
             evidence = evidence.max(Evidence::Changes);
         }
