@@ -162,11 +162,11 @@ fn a_long_wait_says_what_it_waits_for() {
 #[needs(terminal_keys, ptrace, python3)]
 #[test]
 #[ignore = "slow"]
-fn a_step_that_computes_suggests_a_cost() {
+fn a_step_that_computes_suggests_a_sleep() {
     let script = "run \"python3 -Sc 'for _ in range(10**12): pass'\" network=ip\ncluster servers=1\n";
     let folder = Project::with_files(&[("busy.txt", script)]);
     let mut seen = on_a_terminal(100, folder.path(), "exec master --step-limit 900 busy.txt");
-    seen.wait_for("cost=100us");
+    seen.wait_for("let a miner sleep");
     seen.press(CTRL_C);
     seen.assert_left(130);
 }

@@ -217,6 +217,8 @@ fn exceeded_limit_fails_only_that_run() {
         project.write(format!("{name}/targets.json"), "{}");
     }
     project.write("logs-much/server.py", "import sys\nfor _ in range(20_000): print('x' * 999, file=sys.stderr)\n");
+    let polls = "import time\nend = time.time() + 0.1\nwhile time.time() < end: pass\n";
+    project.write("polls/server.py", format!("{polls}while True: sum(range(3_000_000)); time.sleep(0.001)\n"));
     project.write("computes/server.py", "import time\nwhile True: sum(range(3_000_000)); time.sleep(0.001)\n");
     let limits = [
         "--process-limit",
@@ -239,7 +241,12 @@ fn exceeded_limit_fails_only_that_run() {
             ("takes-memory", "0 of 1", "a server used more than 400 MB of memory"),
             ("prints-much", "0 of 1", "a server wrote more than 2 MB of output"),
             ("logs-much", "0 of 1", "a server wrote more than 2 MB of output"),
-            ("computes", "0 of 1", "a server used more than 4 s of CPU time"),
+            ("computes", "0 of 1", " used more than 4 s of CPU time (--cpu-limit)"),
+            (
+                "polls",
+                "0 of 1",
+                "of CPU time (--cpu-limit); it waits without blocking at server.py:3 in <module>, so add",
+            ),
             ("right", "1 of 1", ""),
         ],
     );

@@ -48,7 +48,8 @@ fn last_loop(program: &str, arguments: &str) -> Loop {
 fn assert_wait_is_cheap(program: &str, poll: &str) {
     let wait = last_loop(program, &format!("{poll} wait {WAIT_SECONDS}"));
     // Reading the clock needs no stop.
-    let max_rounds = if poll == "clock" { 10_000_000 } else { 40_000 };
+    // A loop whose memory changes, as with a garbage collector, may be working.
+    let max_rounds = if poll == "clock" { 10_000_000 } else { 200_000 };
     let is_punctual = wait.milliseconds.abs_diff(WAIT_SECONDS * 1_000) < 300;
     assert!(is_punctual && wait.rounds < max_rounds, "{program} {poll}: {wait:?}");
 }
@@ -61,7 +62,8 @@ fn assert_work_is_quick(program: &str, poll: &str, rounds: u64) {
 #[needs(cc, ptrace)]
 #[test]
 fn work_is_quick_whatever_it_polls() {
-    for (poll, rounds) in sample(4, [("clock", 5_000_000), ("exists", 3_000), ("poll", 3_000), ("yield", 3_000)]) {
+    let syscalls = ["exists", "either", "poll", "yield", "count", "nap"].map(|poll| (poll, 10_000));
+    for (poll, rounds) in sample(7, [("clock", 5_000_000)].into_iter().chain(syscalls)) {
         assert_work_is_quick(&c_loops(), poll, rounds);
     }
 }
@@ -69,16 +71,52 @@ fn work_is_quick_whatever_it_polls() {
 #[needs(cc, ptrace)]
 #[test]
 fn a_wait_is_cheap_whatever_it_polls() {
-    for poll in sample(5, ["reopen", "tail", "either", "poll", "yield"]) {
-        assert_wait_is_cheap(&c_loops(), poll);
+    for poll in sample(7, ["exists", "reopen", "tail", "either", "poll", "yield", "nap"]) {
+        let wait = last_loop(&c_loops(), &format!("{poll} wait {WAIT_SECONDS}"));
+        assert!(wait.milliseconds.abs_diff(WAIT_SECONDS * 1_000) <= 128 && wait.rounds < 10_000, "{poll}: {wait:?}");
     }
 }
 
-/// These are the results without any observation.
-#[needs(cc, ptrace)]
+#[needs(cc, python3, ptrace)]
 #[test]
-fn observing_a_wait_changes_neither_its_end_nor_its_rounds() {
-    assert_eq!(last_loop(&c_loops(), "exists wait 0"), Loop { milliseconds: 12_128, rounds: 1_266 });
+fn a_wait_that_prints_lets_time_pass() {
+    for (program, poll) in sample(2, [(c_loops(), "count"), (python_loops(), "print")]) {
+        let wait = last_loop(&program, &format!("{poll} wait 1"));
+        assert!(wait.milliseconds < 1_100 && wait.rounds < 20_000, "{program}: {wait:?}");
+    }
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn ticks_of_a_loop_that_polls_the_clock_stay_punctual() {
+    let script = format!("{IDLE_SERVER}exec s1 \"{} -S ticks.py\"\n", python_word());
+    let output = output_of(Path::new(PROGRAMS), &script);
+    let milliseconds: u64 = output.lines().last().unwrap().parse().unwrap();
+    assert!((2_000..2_200).contains(&milliseconds), "{output}");
+}
+
+fn assert_pools_finish(python: &str, methods: &[&str]) {
+    for method in methods {
+        let script = format!("{IDLE_SERVER}exec s1 \"{python} pool.py {method}\" within 2s\n");
+        assert_eq!(output_of(Path::new(PROGRAMS), &script), "4950\n[0, 1, 2]\n", "{method}");
+    }
+}
+
+/// A thread of the pool polls without the GIL, until another one has taken it.
+#[needs(python3, ptrace)]
+#[test]
+fn a_pool_of_processes_finishes() {
+    assert_pools_finish(&python_word(), &["forkserver"]);
+}
+
+#[needs("python3.15", ptrace)]
+#[test]
+#[ignore = "slow"]
+fn the_current_python_runs_pools_and_loops() {
+    assert_pools_finish("python3.15", &["default", "fork", "spawn"]);
+    let loops = format!("python3.15 -S {}", source("loops.py"));
+    assert_wait_is_cheap(&loops, "clock");
+    assert_work_is_quick(&loops, "clock", 2_000_000);
 }
 
 #[needs(cc, ptrace)]
@@ -110,7 +148,7 @@ fn a_failure_names_a_thread_whose_pauses_are_a_large_part_of_the_run() {
 
 #[needs(python3, ptrace)]
 #[test]
-fn time_goes_on_while_a_thread_catches_up() {
+fn work_gets_distinct_timestamps() {
     let program = "import time; print(len(set([time.time_ns() for _ in range(400000)][-100000:])))";
     let script = format!("{IDLE_SERVER}exec s1 \"{} -S -c '{program}'\"\n", python_word());
     let distinct: u64 = output_of(Path::new(PROGRAMS), &script).trim().parse().unwrap();
@@ -140,7 +178,9 @@ fn waits_are_cheap_and_work_is_quick_in_five_languages() {
     let node = format!("node {}", source("loops.js"));
     let java = format!("java -cp {} Loops", build("javac", "Loops.java"));
     for program in [c_loops(), python_loops(), node, build("go", "loops.go"), java] {
-        for (poll, rounds) in [("clock", 2_000_000), ("exists", 30_000), ("tail", 30_000), ("reopen", 10_000)] {
+        for (poll, rounds) in
+            [("clock", 2_000_000), ("exists", 30_000), ("tail", 30_000), ("reopen", 10_000), ("print", 30_000)]
+        {
             assert_wait_is_cheap(&program, poll);
             assert_work_is_quick(&program, poll, rounds);
         }

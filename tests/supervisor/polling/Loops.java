@@ -15,7 +15,7 @@ public class Loops {
         Map<String, Callable<Boolean>> polls = Map.of(
             "clock", () -> System.currentTimeMillis() >= start + amount * 1000,
             "print", () -> {
-                System.out.println("waiting");
+                System.out.println(".");
                 return System.currentTimeMillis() >= start + amount * 1000;
             },
             "exists", () -> new File("stop").exists(),

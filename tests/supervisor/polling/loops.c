@@ -41,14 +41,9 @@ static int by_yield(void) {
   return by_clock();
 }
 
-static int by_print(void) {
-  puts("waiting");
-  return by_clock();
-}
-
 static int by_count(void) {
   static long attempts;
-  printf("attempt %ld\n", attempts++);
+  printf("%ld\n", attempts++);
   fflush(stdout);
   return by_clock();
 }
@@ -60,8 +55,8 @@ static int by_nap(void) {
 
 // Takes three arguments for each loop.
 int main(int count, char **arguments) {
-  const char *names[] = {"clock", "exists", "either", "tail", "reopen", "poll", "yield", "print", "count", "nap"};
-  int (*polls[])(void) = {by_clock, by_exists, by_either, by_tail, by_reopen, by_poll, by_yield, by_print, by_count, by_nap};
+  const char *names[] = {"clock", "exists", "either", "tail", "reopen", "poll", "yield", "count", "nap"};
+  int (*polls[])(void) = {by_clock, by_exists, by_either, by_tail, by_reopen, by_poll, by_yield, by_count, by_nap};
   content = open("content", O_RDONLY);
   // Single steps must leave SIGTRAP blocked.
   sigset_t signals;

@@ -24,7 +24,7 @@ func main() {
 			return length > 0
 		},
 		"print": func() bool {
-			fmt.Println("waiting")
+			fmt.Println(".")
 			return time.Since(start) >= time.Duration(amount)*time.Second
 		},
 		"reopen": func() bool {

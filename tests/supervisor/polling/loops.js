@@ -8,7 +8,7 @@ const buffer = Buffer.alloc(1);
 const start = Date.now();
 const poll = {
   clock: () => Date.now() >= start + amount * 1000,
-  print: () => fs.writeSync(1, "waiting\n") && Date.now() >= start + amount * 1000,
+  print: () => fs.writeSync(1, ".\n") && Date.now() >= start + amount * 1000,
   exists: () => fs.existsSync("stop"),
   tail: () => fs.readSync(content, buffer) > 0,
   reopen: () => fs.readFileSync("content", "utf8") !== "",

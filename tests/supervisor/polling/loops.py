@@ -14,7 +14,7 @@ def main(kind, mode, amount, content):
     start = time.time()
     poll = {
         "clock": lambda: time.time() >= start + amount,
-        "print": lambda: print("waiting", flush=True) or time.time() >= start + amount,
+        "print": lambda: print(".", flush=True) or time.time() >= start + amount,
         "exists": lambda: os.path.exists("stop"),
         "tail": content.readline,
         "reopen": reopen,

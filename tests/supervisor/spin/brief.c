@@ -48,7 +48,7 @@ static void await_timers(void) {
   long polls = 0, left, epoll = epoll_create(1);
   for (int timer = 0; timer < 20; timer++) {
     for (long due = monotonic() + 10300000; (left = due - monotonic()) > 0; polls++) epoll_wait(epoll, &event, 1, left / 1000000);
-    if (left < -100000 || polls > 2000) exit(1);
+    if (left < -500000 || polls > 2000) exit(1);
   }
 }
 

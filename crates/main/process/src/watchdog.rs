@@ -17,8 +17,7 @@ use crate::node_process::NodeProcess;
 use crate::timer_thread::TimerThread;
 
 /// What helps a supervised program whose step is slow.
-const BUSY_STEP: &str = "; computing takes no virtual time, so if the program computes until its clock has advanced, \
-                         give `run` the option `cost=100us`, and let a miner sleep between its attempts";
+const BUSY_STEP: &str = "; computing takes no virtual time, so let a miner sleep between its attempts";
 
 /// The least number of ticks in the limit of a step.
 const TICKS: u32 = 20;

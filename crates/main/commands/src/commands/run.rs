@@ -334,7 +334,7 @@ impl Command for RunProgram {
                       default). A write is sent again only if it was refused, and `refused` matches the error messages \
                       that say so; see `master help manual system-files`.\n\n\
                       `cost` gives each clock read and syscall a duration in virtual time, such as 100us. Use it for a \
-                      program that computes until its clock has advanced.\n\n\
+                      program that divides by the time that its work took, or to slow down a miner.\n\n\
                       The `adapter` option connects `put`, `get`, `cas` and any workload to the servers: it names a \
                       program that reads requests as JSON lines and performs them with the system's own driver; see \
                       `master help manual workloads`. For these operations, `call` and the workloads lin-kv, register \

@@ -1,6 +1,6 @@
 //! Warns if a server recovers from a wipe with a file that it has written outside its data directory.
 //!
-//! This needs no [`super::Disk`]. A script that only wipes has none, and giving it one would change its trace.
+//! This needs no [`super::Disk`]. A script that only wipes has none, because a disk stops the program at more syscalls.
 
 use std::fs::{self, Metadata};
 use std::path::{Path, PathBuf};

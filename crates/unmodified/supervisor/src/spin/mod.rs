@@ -57,7 +57,7 @@
 //! | `backtrace.rs` | says where a loop is |
 //!
 //! # Limits
-//! Parking works for C, C++, Rust, Go and CPython 3.8 to 3.13. In Python 2.7 the proof can be too slow, and in
+//! Parking works for C, C++, Rust, Go and CPython 3.8 to 3.15. In Python 2.7 the proof can be too slow, and in
 //! free-threaded Python a wait that builds a list in each round is preempted. On a host without debug registers, parking
 //! is slower, and the trace can differ from that on other hosts.
 //!

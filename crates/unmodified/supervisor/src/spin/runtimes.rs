@@ -4,8 +4,8 @@
 //! With the option they wait for the compiler. It is an argument, because the JVM announces options
 //! from the environment, and Node.js refuses this one there.
 //!
-//! Only programs under `network=localhost` get it. It changes the order of threads, and with that the
-//! golden files that users have of other runs.
+//! Only programs under `network=localhost` get it. They are mostly course projects, which often wait in loops. A
+//! large server would only lose time, because it would also wait for the compilation of code that it hardly uses.
 
 use crate::abi::{Address, NULL, Plain as _, encode_all};
 use crate::code::file::CodeFiles;

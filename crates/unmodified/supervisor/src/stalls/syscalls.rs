@@ -86,6 +86,7 @@ mod tests {
 
     use super::*;
     use crate::ids::{Pid, VirtualPid};
+    use crate::thread::Thread;
 
     /// Returns random stalls, and a process with one thread that has left the launcher.
     fn node() -> (Stalls, Tasks, Tid) {

@@ -171,8 +171,7 @@ mod tests {
     fn each_site_is_patched_once_after_enough_stops() {
         let mut patches = Patches::default();
         for site in [0x1000, 0x2000] {
-            let attempts: Vec<_> =
-                (1..=3 * STOPS_BEFORE_PATCH).filter(|_| patches.count_call(site, PatchKind::Permanent)).collect();
+            let attempts: Vec<_> = (1..=3 * STOPS_BEFORE_PATCH).filter(|_| patches.count_call(site)).collect();
             assert_eq!(attempts, [STOPS_BEFORE_PATCH]);
         }
     }

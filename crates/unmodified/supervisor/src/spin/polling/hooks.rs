@@ -203,10 +203,10 @@ impl Supervisor {
             None => self.loop_mut(tid).check = Some(check),
             Some(recurs) => {
                 self.tasks.process_of_mut(tid).remove_patches();
-                let length = match self.tasks[tid].spin.pace.deserves_long_window(self.clock.now()) {
+                let length = match self.tasks[tid].spin.pace.is_first_observation() {
                     _ if recurs => WindowLength::Location,
-                    true => WindowLength::Long,
-                    false => WindowLength::Short,
+                    true => WindowLength::Short,
+                    false => WindowLength::Long,
                 };
                 self.loop_mut(tid).window = Some(Window::for_thread(&self.tasks, tid, length));
             }

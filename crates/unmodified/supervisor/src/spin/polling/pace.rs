@@ -20,14 +20,15 @@ const TIME_OF_FREE_READS: Nanoseconds = 32 * MICROSECOND;
 /// Work is paced like a wait for this long, which is below any usual timeout. Observations are slow, so this delay
 /// doubles with each one that shows no work.
 const FIRST_OBSERVATION_AFTER: Nanoseconds = 32 * MILLISECOND;
-/// Likewise for the sum of many short loops without a block.
+/// The same for a loop that yields, which is rarely work.
+const FIRST_OBSERVATION_OF_YIELDS_AFTER: Nanoseconds = 500 * MILLISECOND;
+/// The same for the sum of many short loops without a block.
 const MAX_UNOBSERVED_DELAY: Nanoseconds = 2 * SECOND;
 /// The least interval between the observations of one wait.
 const MIN_INTERVAL_IN_WAIT: Nanoseconds = 2 * SECOND;
 /// Each single step delays the next observation by this. That bounds their share of the CPU time of a long loop.
 const WORK_PER_STEP: Nanoseconds = 16 * MICROSECOND;
 const WAIT_PER_STEP: Nanoseconds = 500 * MICROSECOND;
-const LONG_WINDOW_AFTER: Nanoseconds = 500 * MILLISECOND;
 /// The least sum of a thread's pauses that the master is told.
 const FIRST_REPORT_AFTER: Nanoseconds = 250 * MILLISECOND;
 
@@ -174,16 +175,13 @@ impl ThreadPace {
 
     pub(super) fn is_observation_due(&self, now: Nanoseconds) -> bool {
         let Some(current) = self.current.as_ref().filter(|it| it.first_pause.is_some()) else { return false };
+        let is_yielding = current.recent.contains(&Call::Yield);
+        let patience = if is_yielding { FIRST_OBSERVATION_OF_YIELDS_AFTER } else { FIRST_OBSERVATION_AFTER };
         // Short loops delay a thread only if they add up.
-        let is_delayed =
-            current.duration(now) >= FIRST_OBSERVATION_AFTER || self.paused - self.last_rest >= MAX_UNOBSERVED_DELAY;
+        let is_delayed = current.duration(now) >= patience || self.paused - self.last_rest >= MAX_UNOBSERVED_DELAY;
         // These cost CPU time if the thread has gone on to wait.
         let has_low_prices = self.seen.evidence != Evidence::Waits;
         (is_delayed || has_low_prices) && !current.is_observed() && self.paused >= self.next_observation
-    }
-
-    pub(super) fn deserves_long_window(&self, now: Nanoseconds) -> bool {
-        self.current.as_ref().is_some_and(|it| it.duration(now) >= LONG_WINDOW_AFTER)
     }
 
     pub(super) fn is_first_observation(&self) -> bool {
@@ -259,5 +257,74 @@ impl PollingLoop {
     fn take_debt(&mut self, now: Nanoseconds) -> Nanoseconds {
         self.first_pause.get_or_insert(now);
         std::mem::take(&mut self.debt)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::spin::polling::calls::Fingerprint;
+
+    /// Makes calls and their pauses. Returns how much time has passed.
+    fn time_of(pace: &mut ThreadPace, calls: impl IntoIterator<Item = Call>) -> Nanoseconds {
+        let mut now = 0;
+        for call in calls {
+            while let Some(pause) = pace.count_call(call, now) {
+                pace.add_pause(pause);
+                now += pause;
+            }
+        }
+        now
+    }
+
+    fn request(number: u64) -> Call {
+        Call::Request(Fingerprint::of(number))
+    }
+
+    #[test]
+    fn a_loop_of_several_calls_reaches_a_second_in_two_thousand() {
+        let calls = (0..2_000).map(|index| request(index % 7));
+        assert!(time_of(&mut ThreadPace::default(), calls) > SECOND);
+    }
+
+    #[test]
+    fn new_calls_and_input_are_free() {
+        assert_eq!(time_of(&mut ThreadPace::default(), (0..2_000).map(request)), 0);
+        let round = [request(1), request(1), Call::Input];
+        assert_eq!(time_of(&mut ThreadPace::default(), round.repeat(1_000)), 0);
+    }
+
+    #[test]
+    fn a_new_call_ends_a_loop() {
+        let mut pace = ThreadPace::default();
+        time_of(&mut pace, [request(1); 100]);
+        assert!(pace.is_polling());
+        assert_eq!(pace.count_call(request(2), SECOND), None);
+        assert!(!pace.is_polling());
+    }
+
+    #[test]
+    fn new_text_is_cheaper_than_the_same_text_but_not_free() {
+        let line = |text: u64| Call::Write { target: Fingerprint::of(1), bytes: Fingerprint::of(text), lines: 1 };
+        assert!(time_of(&mut ThreadPace::default(), [line(0); 2_000]) > SECOND);
+        let with_counter = time_of(&mut ThreadPace::default(), (0..2_000).map(line));
+        assert!((100 * MILLISECOND..200 * MILLISECOND).contains(&with_counter), "{with_counter}");
+    }
+
+    #[test]
+    fn a_wait_is_observed_early_and_then_rarely() {
+        let mut pace = ThreadPace::default();
+        let mut now = 0;
+        let mut observations = Vec::new();
+        while now < 3 * SECOND {
+            let Some(pause) = pace.count_call(request(1), now) else { continue };
+            pace.add_pause(pause);
+            now += pause;
+            if pace.is_observation_due(now) {
+                pace.end_observation(WindowSummary::default(), 100, now);
+                observations.push(now / (100 * MILLISECOND));
+            }
+        }
+        assert!(matches!(observations[..], [0, 20 | 21]), "{observations:?}");
     }
 }
