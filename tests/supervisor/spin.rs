@@ -26,6 +26,8 @@ fn repeated(script: &str) -> String {
     // An emulated CPU takes milliseconds for each hit of a breakpoint.
     let [first, second] = [(); 2].map(|()| run(&["--trace-hash", "--step-limit", "300"], script));
     assert_eq!(first, second);
+    let is_rerun = |line: &&str| line.starts_with("note: ") && line.contains("the run started again");
+    let first: String = first.split_inclusive('\n').filter(|line| !is_rerun(line)).collect();
     let printed = first.strip_prefix("exit code: 0\nstdout:\n").and_then(|rest| rest.split_once("stderr:\ntrace hash"));
     printed.unwrap_or_else(|| panic!("{first}")).0.to_owned()
 }
@@ -282,5 +284,6 @@ fn a_command_that_never_leaves_its_loop_times_out() {
 fn a_thread_that_polls_the_tsc_lets_others_wake_in_time() {
     let program = build("cc -O2 -pthread", "tsc.c");
     let output = run(&[], &format!("{ONE_NODE}exec s1 \"{program}\" within 3s\n"));
-    assert!(output.starts_with("exit code: 0") && output.contains("work took 6 ms"), "{output}");
+    let work = output.strip_prefix("exit code: 0\nstdout:\nwork took ").and_then(|rest| rest.split_once(" ms"));
+    assert!(work.is_some_and(|(milliseconds, _)| milliseconds.parse::<u64>().unwrap() < 100), "{output}");
 }

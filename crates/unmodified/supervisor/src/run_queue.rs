@@ -131,7 +131,7 @@ mod tests {
     fn time_passes_faster_with_each_busy_step_until_the_program_is_idle() {
         let mut queue = RunQueue::default();
         let pauses_ms: Vec<_> = (0..60).map(|_| run_busy_step(&mut queue).unwrap() / MILLISECOND).collect();
-        assert_eq!([0, 10, 20, 40, 59].map(|step| pauses_ms[step]), [2, 5, 17, 182, 1_000]);
+        assert_eq!([0, 10, 20, 40, 59].map(|step| pauses_ms[step]), [2, 5, 18, 185, 1_000]);
         assert!(queue.is_busy());
         queue.mark_idle();
         assert!(!queue.is_busy());

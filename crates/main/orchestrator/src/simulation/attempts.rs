@@ -13,8 +13,6 @@ pub struct Attempts {
     pub(super) reruns: usize,
     /// Where the observers have stopped, while the trace is muted.
     pub(super) goal: Option<AbandonedStep>,
-    /// Where the loop of that step is, as in `at server.py:12 in main`.
-    pub(super) location: Option<String>,
     /// Whether this attempt has found a spin loop, so that the run must start again.
     pub is_abandoned: bool,
     /// Whether Ctrl-C has ended a command, at a moment that no attempt can repeat.

@@ -9,7 +9,6 @@ use splitbrain_core::base::log_target::SCRIPT;
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::loops::FoundLoop;
-use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::supervisor::SpinLoop;
 
 use crate::hosts::LoopDiscovery;
@@ -46,7 +45,6 @@ impl SimulatedCluster {
             self.spawner.loops().expect("there is no obstacle").discoveries().push(discovery);
             let digest = self.trace.digest.unwrap_or_default();
             self.attempts.goal = Some(AbandonedStep { node, number: self.steps.all, at: self.now, digest });
-            self.attempts.location = description;
             self.trace.mute();
             self.show_rerun(Some(self.now));
         }
@@ -125,9 +123,8 @@ impl SimulatedCluster {
         }
         log::info!(target: SCRIPT, "{node} t={} is back in the step with the loop", self.now);
         self.end_rerun();
-        let location = self.attempts.location.as_deref().map(|it| format!(" {}", on_one_line(it))).unwrap_or_default();
         let message = self.services.render(format_args!(
-            "the run started again, because {node} counts while it waits{location}; a sleep in that loop avoids this"
+            "the run started again, because {node} counts while it waits in a loop; a sleep in that loop avoids this"
         ));
         self.unreported_gaps.push(Finding::new(Code::StartedAgain, message));
         if digest != goal.digest {

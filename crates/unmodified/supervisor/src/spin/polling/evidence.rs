@@ -28,6 +28,8 @@ pub(super) enum Evidence {
     Allocates,
     /// The loop uses new memory, or compares new values.
     Changes,
+    /// A pointer or another value approaches a bound, which may be the end of one buffer of many.
+    Approaches,
     /// It counts its rounds towards a bound, or computes for long between two polls.
     Works,
 }
@@ -112,7 +114,8 @@ fn evidence_of_counter(margins: &[NewValue], heap: Heap) -> Option<Evidence> {
     if counts_rounds && -last.value / change > min_rounds {
         return Some(Evidence::Works);
     }
-    Some(heap.discount(Evidence::Changes))
+    let is_far = -last.value / change > MIN_ROUNDS_OF_WORK;
+    Some(heap.discount(if is_far { Evidence::Approaches } else { Evidence::Changes }))
 }
 
 #[cfg(test)]
@@ -144,7 +147,7 @@ mod tests {
 
     #[test]
     fn what_an_allocator_does_too_is_weak_evidence() {
-        assert_eq!(evidence(|step| 16 * (step - 109)), Evidence::Changes);
+        assert_eq!(evidence(|step| 16 * (step - 109)), Evidence::Approaches);
         assert_eq!(evidence_in(&comparing(|step| step - 109), Heap::Go), Evidence::Allocates);
         assert_eq!(evidence_in(&comparing(|step| 16 * (step - 109)), Heap::Collected), Evidence::Allocates);
         assert_eq!(evidence(|step| step.pow(5)), Evidence::Changes);

@@ -13,8 +13,9 @@ use crate::time::{MICROSECOND, MILLISECOND, Nanoseconds, SECOND};
 const FREE_CALLS: u64 = 1_000;
 /// A call is a repetition if it is among so many calls before it.
 const RECENT_CALLS: usize = 64;
-/// With more new calls and no pause between them, a thread is not in a loop.
+/// In the first round, all calls are new. So a loop may begin with this many, for this long.
 const MAX_NEW_CALLS: usize = 32;
+const TIME_TO_LEARN: Nanoseconds = MILLISECOND;
 /// The first pause for reads of the clock. A real machine needs about this long for them.
 const TIME_OF_FREE_READS: Nanoseconds = 32 * MICROSECOND;
 /// Work is paced like a wait for this long, which is below any usual timeout. Observations are slow, so this delay
@@ -27,7 +28,7 @@ const MAX_UNOBSERVED_DELAY: Nanoseconds = 2 * SECOND;
 /// The least interval between the observations of one wait.
 const MIN_INTERVAL_IN_WAIT: Nanoseconds = 2 * SECOND;
 /// Each single step delays the next observation by this. That bounds their share of the CPU time of a long loop.
-const WORK_PER_STEP: Nanoseconds = 16 * MICROSECOND;
+const WORK_PER_STEP: Nanoseconds = 4 * MICROSECOND;
 const WAIT_PER_STEP: Nanoseconds = 500 * MICROSECOND;
 /// The least sum of a thread's pauses that the master is told.
 const FIRST_REPORT_AFTER: Nanoseconds = 250 * MILLISECOND;
@@ -51,7 +52,7 @@ pub(in crate::spin) struct ThreadPace {
     observed_steps: u64,
 }
 
-/// The calls of a thread that may be a loop. Once it has paused, they have all been repetitions.
+/// The calls of a thread that may be a loop.
 #[derive(Default)]
 pub(super) struct PollingLoop {
     /// The oldest first.
@@ -111,7 +112,7 @@ impl ThreadPace {
     pub(super) fn end_loop(&mut self, now: Nanoseconds) {
         let Some(ended) = self.current.take() else { return };
         // A thread that has polled is likely to poll again, so it gets no free calls.
-        self.uncompared_calls = if ended.duration(now) >= MILLISECOND { FREE_CALLS } else { 0 };
+        self.uncompared_calls = if ended.duration(now) >= TIME_TO_LEARN { FREE_CALLS } else { 0 };
         // It may go on to work.
         let delay = FIRST_OBSERVATION_AFTER.saturating_mul(2_u64.saturating_pow(self.waits));
         let delay = delay.max(self.observed_steps * WORK_PER_STEP);
@@ -133,7 +134,8 @@ impl ThreadPace {
         if current.is_new(call) {
             current.new_calls += 1;
             current.debt = 0;
-            if call == Call::Input || current.first_pause.is_some() || current.new_calls > MAX_NEW_CALLS {
+            let is_known = current.duration(now) >= TIME_TO_LEARN || current.new_calls > MAX_NEW_CALLS;
+            if is_known || call == Call::Input {
                 self.end_loop(now);
                 return None;
             }
@@ -301,6 +303,14 @@ mod tests {
         assert!(pace.is_polling());
         assert_eq!(pace.count_call(request(2), SECOND), None);
         assert!(!pace.is_polling());
+    }
+
+    #[test]
+    fn a_loop_that_begins_with_reads_of_the_clock_may_also_make_syscalls() {
+        let mut pace = ThreadPace::default();
+        let now = pace.count_reads(0);
+        assert_eq!(pace.count_call(request(1), now), None);
+        assert!(pace.is_polling());
     }
 
     #[test]

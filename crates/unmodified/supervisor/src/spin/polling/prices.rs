@@ -39,9 +39,10 @@ impl Tariff {
             (ClockRead | Syscall | Yield, Evidence::Waits) => return None,
             (Yield, _) => (250 * MICROSECOND, 1 << 14),
             (ClockRead, Evidence::Allocates) => (1, 1 << 19),
-            (ClockRead, Evidence::Changes) => (1, 1 << 22),
+            (ClockRead, Evidence::Changes | Evidence::Approaches) => (1, 1 << 22),
             (ClockRead, Evidence::Works) => (1, 1 << 27),
             (Syscall | NewText, Evidence::Works) => (2 * MICROSECOND, 1 << 20),
+            (Syscall | NewText, Evidence::Approaches) => (4 * MICROSECOND, 1 << 18),
             (Syscall, Evidence::Allocates) => (64 * MICROSECOND, 1 << 12),
             (Syscall, Evidence::Changes) => (64 * MICROSECOND, 1 << 15),
             (NewText, _) => (64 * MICROSECOND, 1 << 16),
@@ -103,8 +104,9 @@ mod tests {
     fn more_evidence_allows_more_calls() {
         let all = [Evidence::Waits, Evidence::Allocates, Evidence::Changes, Evidence::Works];
         let thousands = |kind| all.map(|evidence| calls_in_ten_seconds(kind, evidence) / 1_000);
-        assert_eq!(thousands(CallKind::Syscall), [0; 4]);
-        assert_eq!(thousands(CallKind::NewText), [0; 4]);
-        assert_eq!(thousands(CallKind::ClockRead), [0; 4]);
+        assert_eq!(thousands(CallKind::Syscall), [2, 19, 83, 2_686]);
+        assert!(thousands(CallKind::NewText).iter().all(|calls| *calls > 100));
+        let [of_wait, .., of_work] = thousands(CallKind::ClockRead);
+        assert!(of_wait < 50 && of_work > 100_000);
     }
 }
