@@ -49,7 +49,7 @@ fn assert_wait_is_cheap(program: &str, poll: &str) {
     let wait = last_loop(program, &format!("{poll} wait {WAIT_SECONDS}"));
     // Reading the clock needs no stop.
     // A loop whose memory changes, as with a garbage collector, may be working.
-    let max_rounds = if poll == "clock" { 10_000_000 } else { 200_000 };
+    let max_rounds = if poll == "clock" { 10_000_000 } else { 300_000 };
     let is_punctual = wait.milliseconds.abs_diff(WAIT_SECONDS * 1_000) < 300;
     assert!(is_punctual && wait.rounds < max_rounds, "{program} {poll}: {wait:?}");
 }

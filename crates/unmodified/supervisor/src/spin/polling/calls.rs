@@ -69,7 +69,7 @@ pub(super) enum Call {
     Yield,
     /// It belongs to a loop that has made it recently.
     Request(Fingerprint),
-    /// Likewise, whatever the bytes are. It counts once for each line.
+    /// Likewise, whatever the bytes are. `lines` is 0 unless it goes to the node's output.
     Write {
         target: Fingerprint,
         bytes: Fingerprint,
@@ -85,9 +85,10 @@ impl Call {
         let number = syscall.number();
         // The syscall itself reports a bad pointer.
         let path_at = |address: Address| memory.read_string(address, libc::PATH_MAX as usize).unwrap_or_default();
+        let offset = matches!(number, libc::SYS_pwrite64 | libc::SYS_pwritev).then(|| syscall.args()[3]);
         let write_of = |start: Address, length: u64| Self::Write {
             target: Fingerprint::of((number, syscall.fd().0)),
-            bytes: Fingerprint::of((length, memory.read_prefix(start, length.min(COMPARED_BYTES) as usize))),
+            bytes: Fingerprint::of((length, offset, memory.read_prefix(start, length.min(COMPARED_BYTES) as usize))),
             lines,
         };
         let TransferArgs { pointer, count, .. } = syscall.decode();

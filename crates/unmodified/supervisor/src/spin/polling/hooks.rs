@@ -16,6 +16,7 @@ use crate::spin::inspection::Computation;
 use crate::spin::polling::calls::{Call, READS, is_impatient, is_neutral};
 use crate::spin::polling::evidence::Evidence;
 use crate::spin::polling::pace::PollingLoop;
+use crate::spin::polling::prices::MAX_PAUSE;
 use crate::spin::polling::recurrence::RecurrenceCheck;
 use crate::spin::polling::window::{Window, WindowLength};
 use crate::spin::tracer::ProbeEnd;
@@ -46,7 +47,7 @@ impl Supervisor {
             return false;
         }
         let lines = self.printed_lines(tid, syscall);
-        if self.take_free_calls(tid, if is_impatient(syscall) { WEIGHT_OF_IMPATIENCE } else { lines }) {
+        if self.take_free_calls(tid, if is_impatient(syscall) { WEIGHT_OF_IMPATIENCE } else { lines.max(1) }) {
             return false;
         }
         let call = match READS.contains(&syscall.number()).then(|| self.descriptor(tid, syscall.fd())) {
@@ -81,15 +82,17 @@ impl Supervisor {
         self.tasks[tid].spin.pace.has_free_calls(calls)
     }
 
-    /// Returns about how many lines a syscall writes to the node's output, but at least 1.
+    /// Returns about how many lines a syscall writes to the node's output.
     fn printed_lines(&self, tid: Tid, syscall: &Registers) -> u64 {
         let fd = syscall.fd();
+        let is_output = || self.descriptor(tid, fd).is_ok_and(|file| self.captured_output.contains(file.inode));
         let TransferArgs { count, .. } = syscall.decode();
-        let is_long = syscall.number() == libc::SYS_write && matches!(fd, Fd(1 | 2)) && count > BYTES_PER_LINE;
-        if is_long && self.descriptor(tid, fd).is_ok_and(|file| self.captured_output.contains(file.inode)) {
-            return (count / BYTES_PER_LINE).min(MAX_LINES_PER_WRITE);
+        match syscall.number() {
+            libc::SYS_write | libc::SYS_writev if matches!(fd, Fd(1 | 2)) && is_output() => {
+                (count / BYTES_PER_LINE).clamp(1, MAX_LINES_PER_WRITE)
+            }
+            _ => 0,
         }
-        1
     }
 
     fn count_call_in_loop(&mut self, tid: Tid, registers: &Registers, call: Call) -> Option<Nanoseconds> {
@@ -169,14 +172,23 @@ impl Supervisor {
     /// Prepares the turn of a thread: limits its reads of the clock, and begins an observation if one is due.
     pub fn begin_turn_in_loop(&mut self, tid: Tid) {
         let now = self.clock.now();
+        let wait_start = self.tasks[tid].spin.futex_wait_start.take();
+        let has_rested = wait_start.is_some_and(|start| self.is_rest(tid, now - start));
         let spin = &mut self.tasks[tid].spin;
-        if spin.futex_wait_start.take().is_some_and(|start| start + MIN_REST <= now) {
+        if has_rested {
             spin.pace.rest(now);
         }
         if spin.pace.is_observation_due(now) {
             spin.pace.current.as_mut().expect("the thread is polling").check = Some(RecurrenceCheck::default());
         }
         self.limit_clock_reads(tid);
+    }
+
+    /// Returns whether a wait on a futex ends a loop. Another thread that polls may have paused while it held the lock.
+    fn is_rest(&self, tid: Tid, waited: Nanoseconds) -> bool {
+        let is_polling = |tid: Tid| self.tasks[tid].spin.pace.is_polling();
+        let has_rival = || self.tasks.process_of(tid).threads.iter().any(|&other| other != tid && is_polling(other));
+        waited >= MIN_REST && !(waited <= MAX_PAUSE && is_polling(tid) && has_rival())
     }
 
     fn limit_clock_reads(&mut self, tid: Tid) {

@@ -5,7 +5,8 @@
 //! A new call, incoming data or a block ends the loop.
 //!
 //! Calls alone cannot tell `while time() < end` from work that gives each record a timestamp. So a thread that has paid
-//! for some time runs a few rounds in single steps, a *window*. *Evidence* of progress in these lowers its prices.
+//! for some time runs a few rounds in single steps, a *window*. *Evidence* of progress in these lowers its prices, and
+//! so does writing new data.
 //!
 //! A loop of new calls, or of threads that wake each other, pays only the far lower price in `run_queue.rs`.
 //!

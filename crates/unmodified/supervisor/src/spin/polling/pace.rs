@@ -16,6 +16,8 @@ const RECENT_CALLS: usize = 64;
 /// In the first round, all calls are new. So a loop may begin with this many, for this long.
 const MAX_NEW_CALLS: usize = 32;
 const TIME_TO_LEARN: Nanoseconds = MILLISECOND;
+/// Each write of new data shows progress for so many calls.
+const CALLS_PER_NEW_DATA: u64 = 32;
 /// The first pause for reads of the clock. A real machine needs about this long for them.
 const TIME_OF_FREE_READS: Nanoseconds = 32 * MICROSECOND;
 /// Work is paced like a wait for this long, which is below any usual timeout. Observations are slow, so this delay
@@ -58,6 +60,8 @@ pub(super) struct PollingLoop {
     /// The oldest first.
     recent: VecDeque<Call>,
     new_calls: usize,
+    /// For how many more calls it counts as working, because it has stored or sent new data.
+    productive_calls: u64,
     first_pause: Option<Nanoseconds>,
     /// What its calls have cost since the last pause.
     debt: Nanoseconds,
@@ -121,10 +125,18 @@ impl ThreadPace {
         }
     }
 
+    fn is_productive(&self) -> bool {
+        self.current.as_ref().is_some_and(|it| it.productive_calls > 0)
+    }
+
     /// Returns what is known about the thread's calls, for their prices.
     fn standing(&self, now: Nanoseconds) -> Standing {
         let duration = self.current.as_ref().map_or(0, |it| it.duration(now));
-        Standing { seen: self.seen, pause: pause_after(duration), paid: self.paused - self.last_rest }
+        let mut seen = self.seen;
+        if self.is_productive() {
+            seen.evidence = seen.evidence.max(Evidence::Approaches);
+        }
+        Standing { seen, pause: pause_after(duration), paid: self.paused - self.last_rest }
     }
 
     /// Counts a call. Returns how long the thread must first pause, if so. It then calls again.
@@ -145,6 +157,9 @@ impl ThreadPace {
             }
             current.debt += current.price_of(call, standing);
         }
+        let has_new_data = matches!(call, Call::Write { lines: 0, .. }) && !current.recent.contains(&call);
+        current.productive_calls =
+            if has_new_data { CALLS_PER_NEW_DATA } else { current.productive_calls.saturating_sub(1) };
         current.remember(call, 1);
         None
     }
@@ -156,6 +171,7 @@ impl ThreadPace {
         current.debt += (current.allowed_reads * price).max(TIME_OF_FREE_READS);
         // A syscall that comes only after many reads, as at each tick, is new each time.
         current.remember(Call::ReadClock, RECENT_CALLS / 4);
+        current.productive_calls /= 2;
         current.take_debt(now)
     }
 
@@ -177,6 +193,10 @@ impl ThreadPace {
 
     pub(super) fn is_observation_due(&self, now: Nanoseconds) -> bool {
         let Some(current) = self.current.as_ref().filter(|it| it.first_pause.is_some()) else { return false };
+        // Its prices are low already.
+        if current.productive_calls > 0 && current.duration(now) < MAX_UNOBSERVED_DELAY {
+            return false;
+        }
         let is_yielding = current.recent.contains(&Call::Yield);
         let patience = if is_yielding { FIRST_OBSERVATION_OF_YIELDS_AFTER } else { FIRST_OBSERVATION_AFTER };
         // Short loops delay a thread only if they add up.
@@ -245,9 +265,13 @@ impl PollingLoop {
     fn price_of(&self, call: Call, standing: Standing) -> Nanoseconds {
         match call {
             Call::Yield => standing.price_of(CallKind::Yield),
-            Call::Write { lines, .. } if self.recent.contains(&call) => lines * standing.price_of(CallKind::Syscall),
-            Call::Write { lines, .. } => lines * standing.price_of(CallKind::NewText),
-            Call::ReadClock | Call::Request(_) | Call::Input => standing.price_of(CallKind::Syscall),
+            Call::Write { lines: lines @ 1.., .. } => {
+                lines
+                    * standing.price_of(if self.recent.contains(&call) { CallKind::Syscall } else { CallKind::NewText })
+            }
+            Call::Write { .. } | Call::ReadClock | Call::Request(_) | Call::Input => {
+                standing.price_of(CallKind::Syscall)
+            }
         }
     }
 
@@ -319,6 +343,13 @@ mod tests {
         assert!(time_of(&mut ThreadPace::default(), [line(0); 2_000]) > SECOND);
         let with_counter = time_of(&mut ThreadPace::default(), (0..2_000).map(line));
         assert!((100 * MILLISECOND..200 * MILLISECOND).contains(&with_counter), "{with_counter}");
+    }
+
+    #[test]
+    fn a_loop_that_stores_new_data_is_cheap() {
+        let record = |data: u64| Call::Write { target: Fingerprint::of(3), bytes: Fingerprint::of(data), lines: 0 };
+        let rounds = (0..1_000).flat_map(|data| [request(1), record(data)]);
+        assert!(time_of(&mut ThreadPace::default(), rounds) < 10 * MILLISECOND);
     }
 
     #[test]

@@ -9,7 +9,7 @@ const SYSCALLS_PER_PAUSE: u64 = 16;
 pub(super) const READS_PER_PAUSE: u64 = 256;
 const YIELDS_PER_PAUSE: u64 = 1;
 const MIN_PAUSE: Nanoseconds = 250 * MICROSECOND;
-const MAX_PAUSE: Nanoseconds = 128 * MILLISECOND;
+pub(super) const MAX_PAUSE: Nanoseconds = 128 * MILLISECOND;
 /// The node's CPU has 2 GHz.
 const STEPS_PER_NANOSECOND: u64 = 2;
 
@@ -18,7 +18,7 @@ pub(super) enum CallKind {
     /// The vDSO answers it, so it costs the host far less than a syscall does.
     ClockRead,
     Syscall,
-    /// A write with new bytes. It may be a counter of attempts, or the output of work.
+    /// A new line in the node's output. It may have a counter of attempts, or a result of work.
     NewText,
     /// A lock may yield a fixed number of times before it blocks, which looks like work.
     Yield,
@@ -43,8 +43,8 @@ impl Tariff {
             (ClockRead, Evidence::Works) => (1, 1 << 27),
             (Syscall | NewText, Evidence::Works) => (2 * MICROSECOND, 1 << 20),
             (Syscall | NewText, Evidence::Approaches) => (4 * MICROSECOND, 1 << 18),
-            (Syscall, Evidence::Allocates) => (64 * MICROSECOND, 1 << 12),
-            (Syscall, Evidence::Changes) => (64 * MICROSECOND, 1 << 15),
+            (Syscall, Evidence::Allocates) => (16 * MICROSECOND, 1 << 15),
+            (Syscall, Evidence::Changes) => (16 * MICROSECOND, 1 << 16),
             (NewText, _) => (64 * MICROSECOND, 1 << 16),
         };
         Some(Self { least, calls })
@@ -104,7 +104,8 @@ mod tests {
     fn more_evidence_allows_more_calls() {
         let all = [Evidence::Waits, Evidence::Allocates, Evidence::Changes, Evidence::Works];
         let thousands = |kind| all.map(|evidence| calls_in_ten_seconds(kind, evidence) / 1_000);
-        assert_eq!(thousands(CallKind::Syscall), [2, 19, 83, 2_686]);
+        let syscalls = thousands(CallKind::Syscall);
+        assert!(syscalls.is_sorted() && syscalls[0] < 3 && syscalls[1] > 100 && syscalls[3] > 2_000, "{syscalls:?}");
         assert!(thousands(CallKind::NewText).iter().all(|calls| *calls > 100));
         let [of_wait, .., of_work] = thousands(CallKind::ClockRead);
         assert!(of_wait < 50 && of_work > 100_000);
