@@ -245,7 +245,7 @@ fn exceeded_limit_fails_only_that_run() {
             (
                 "polls",
                 "0 of 1",
-                "of CPU time (--cpu-limit); it waits without blocking at server.py:3 in <module>, so add",
+                "of CPU time (--cpu-limit); it last waited without blocking at server.py:3 in <module>",
             ),
             ("right", "1 of 1", ""),
         ],

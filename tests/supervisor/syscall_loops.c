@@ -61,5 +61,5 @@ int main(int count, char **words) {
     struct timespec now;
     clock_gettime(CLOCK_MONOTONIC, &now);
     long late = (now.tv_sec - end.tv_sec) * 1000 + (now.tv_nsec - end.tv_nsec) / 1000000;
-    printf("%s: %ld ms late, after %s rounds\n", kind, late, rounds < 3000 ? "few" : "many");
+    printf("%s: %ld ms late, after %s rounds\n", kind, late, rounds < 6000 ? "few" : "many");
 }

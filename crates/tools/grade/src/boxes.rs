@@ -246,7 +246,7 @@ impl Boxes {
         self.prepared.borrow().iter().flat_map(of_box).min()
     }
 
-    /// Returns the first node that has used up its CPU time.
+    /// Returns the node with the lowest name that has used up its CPU time.
     pub fn node_over_cpu_limit(&self) -> Option<NodeName> {
         let is_over = |folder: &Path| {
             let reports = SandboxReport::read(&folder.with_extension("report"));

@@ -428,7 +428,7 @@ impl<'j> GradedRun<'j> {
         }
         // The node has stayed below its limit of CPU time, so it has had less than a tenth of a CPU.
         if let Some(node) = self.outcome.slow_node {
-            let reason = format!("the machine was too busy to run {node}; grade again with fewer --jobs, and --resume");
+            let reason = format!("{node} hangs, or the machine is busy; grade again with fewer --jobs, and --resume");
             return Ok(RunGrade::NotGraded { reason });
         }
         let exception =
@@ -466,7 +466,9 @@ impl<'j> GradedRun<'j> {
         let used = self.boxes.rules.limits.in_words(ExceededLimit::ProcessorTime);
         let reason = match node.and_then(|node| busy_waits.get(&node)) {
             Some(location) => {
-                format!("{subject} {used} (--cpu-limit); it waits without blocking {location}, so add a sleep there")
+                format!(
+                    "{subject} {used} (--cpu-limit); it last waited without blocking {location}; a sleep there saves CPU time"
+                )
             }
             None => format!("{subject} {used} (--cpu-limit)"),
         };

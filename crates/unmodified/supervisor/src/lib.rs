@@ -26,7 +26,7 @@
 //! | `syscall_buffer/` | saves the stops of frequent calls on TCP sockets, files and clocks |
 //! | `wait.rs`, `poller.rs`, `readiness.rs`, `kernel_signals.rs` | why a thread is blocked, and what wakes it |
 //! | `descriptors.rs`, `lookup.rs`, `fd_passing.rs` | what each fd refers to, and its duplicate |
-//! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time, the throttle for busy-waiting, timers and CPU time |
+//! | `clock.rs`, `time.rs`, `timers.rs`, `cpu_time.rs` | virtual time, timers and CPU time |
 //! | `machine/` | what a node sees in place of the host: limits, mounts, inodes, `/proc` and `/sys` |
 //! | `own_files/` | keeps the node's changes from the host's files |
 //! | `namespaces/` | redirects paths; the user and IPC objects, where the host refuses namespaces; the random names of Unix sockets |

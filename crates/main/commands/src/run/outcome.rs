@@ -167,12 +167,14 @@ impl Runner {
     fn busy_wait_hint(&self, error: &RunError) -> Option<String> {
         let waits = &self.cluster().conduct().busy_waits;
         let (node, location) = match error {
-            RunError::Limit(LimitReached::WallTime { busy, .. }) => {
-                busy.and_then(|node| waits.get_key_value(&node)).or(waits.first_key_value())?
-            }
+            RunError::Limit(LimitReached::WallTime { busy: Some(node), .. }) => waits.get_key_value(node)?,
+            RunError::Limit(LimitReached::WallTime { busy: None, .. }) => waits.first_key_value()?,
             _ => waits.get_key_value(&self.slow_node(error)?)?,
         };
-        Some(format!("{node} waits without blocking {}; a sleep in that loop saves CPU time", on_one_line(location)))
+        Some(format!(
+            "{node} last waited without blocking {}; a sleep in that loop saves CPU time",
+            on_one_line(location)
+        ))
     }
 
     /// Judges the responses that clients have got, when the run cannot continue.

@@ -244,8 +244,10 @@ pub struct ThreadSpin {
     pub(super) idle: Option<Idle>,
     pub(super) lock_waits: LockWaits,
     pub(super) pace: ThreadPace,
-    /// When it began the wait on a futex from which it has yet to run.
-    pub(super) futex_wait_start: Option<Nanoseconds>,
+    /// The start and the deadline of the wait on a futex from which it has yet to run.
+    pub(super) futex_wait: Option<(Nanoseconds, Option<Nanoseconds>)>,
+    /// When its last pause for polling ends at the latest.
+    pub(super) paused_until: Nanoseconds,
     /// Its hits of known loops since its last stop.
     pub(super) hits: u64,
     pub(super) phase: LoopPhase,

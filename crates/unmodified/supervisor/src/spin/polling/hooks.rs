@@ -7,18 +7,22 @@ use splitbrain_core::base::Span;
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::wire::supervisor::{Observation, PausedThread};
 
-use crate::arguments::TransferArgs;
+use crate::abi::Iovec;
 use crate::ids::{Fd, Tid};
+use crate::process::{SCRATCH_BYTES, is_ignored};
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
 use crate::spin::idling::may_wait_for_gil;
 use crate::spin::inspection::Computation;
-use crate::spin::polling::calls::{Call, READS, is_impatient, is_neutral};
+use crate::spin::polling::call::Call;
+use crate::spin::polling::classification::{READS, is_impatient, is_neutral, written_buffers};
 use crate::spin::polling::evidence::Evidence;
 use crate::spin::polling::pace::PollingLoop;
 use crate::spin::polling::prices::MAX_PAUSE;
 use crate::spin::polling::recurrence::RecurrenceCheck;
-use crate::spin::polling::window::{Window, WindowLength};
+use crate::spin::polling::window::{Window, WindowLength, WindowSummary};
+use crate::spin::probe::visible_changes;
+use crate::spin::snapshot::MemorySnapshot;
 use crate::spin::tracer::ProbeEnd;
 use crate::state::Supervisor;
 use crate::syscalls::name_of;
@@ -86,13 +90,11 @@ impl Supervisor {
     fn printed_lines(&self, tid: Tid, syscall: &Registers) -> u64 {
         let fd = syscall.fd();
         let is_output = || self.descriptor(tid, fd).is_ok_and(|file| self.captured_output.contains(file.inode));
-        let TransferArgs { count, .. } = syscall.decode();
-        match syscall.number() {
-            libc::SYS_write | libc::SYS_writev if matches!(fd, Fd(1 | 2)) && is_output() => {
-                (count / BYTES_PER_LINE).clamp(1, MAX_LINES_PER_WRITE)
-            }
-            _ => 0,
+        if !matches!(syscall.number(), libc::SYS_write | libc::SYS_writev) || !matches!(fd, Fd(1 | 2)) || !is_output() {
+            return 0;
         }
+        let bytes = Iovec::total_length(&written_buffers(syscall, self.memory(tid)).unwrap_or_default());
+        (bytes / BYTES_PER_LINE).clamp(1, MAX_LINES_PER_WRITE)
     }
 
     fn count_call_in_loop(&mut self, tid: Tid, registers: &Registers, call: Call) -> Option<Nanoseconds> {
@@ -141,7 +143,9 @@ impl Supervisor {
     /// Pauses a thread, which then continues with these registers.
     pub fn pause_poller(&mut self, tid: Tid, registers: Registers, pause: Nanoseconds) {
         self.tasks[tid].spin.count_pause(&self.clock, true);
-        self.throttle(tid, registers, Stop::SyscallExit, self.clock.deadline_in(pause), registers.result());
+        let deadline = self.clock.deadline_in(pause);
+        self.tasks[tid].spin.paused_until = deadline;
+        self.throttle(tid, registers, Stop::SyscallExit, deadline, registers.result());
     }
 
     /// Notes that a thread wakes from a pause.
@@ -164,7 +168,7 @@ impl Supervisor {
             _ if number == libc::SYS_connect => {}
             WaitReason::Futex { .. } if may_wait_for_gil(&self.tasks, tid, deadline, now) => {}
             // Threads that poll also wait for each other's locks, or for a garbage collection, while no time passes.
-            WaitReason::Futex { .. } => self.tasks[tid].spin.futex_wait_start = Some(now),
+            WaitReason::Futex { .. } => self.tasks[tid].spin.futex_wait = Some((now, deadline)),
             _ => self.tasks[tid].spin.pace.rest(now),
         }
     }
@@ -172,8 +176,8 @@ impl Supervisor {
     /// Prepares the turn of a thread: limits its reads of the clock, and begins an observation if one is due.
     pub fn begin_turn_in_loop(&mut self, tid: Tid) {
         let now = self.clock.now();
-        let wait_start = self.tasks[tid].spin.futex_wait_start.take();
-        let has_rested = wait_start.is_some_and(|start| self.is_rest(tid, now - start));
+        let wait = self.tasks[tid].spin.futex_wait.take();
+        let has_rested = wait.is_some_and(|(start, deadline)| self.is_rest(tid, start, deadline));
         let spin = &mut self.tasks[tid].spin;
         if has_rested {
             spin.pace.rest(now);
@@ -185,10 +189,17 @@ impl Supervisor {
     }
 
     /// Returns whether a wait on a futex ends a loop. Another thread that polls may have paused while it held the lock.
-    fn is_rest(&self, tid: Tid, waited: Nanoseconds) -> bool {
-        let is_polling = |tid: Tid| self.tasks[tid].spin.pace.is_polling();
-        let has_rival = || self.tasks.process_of(tid).threads.iter().any(|&other| other != tid && is_polling(other));
-        waited >= MIN_REST && !(waited <= MAX_PAUSE && is_polling(tid) && has_rival())
+    fn is_rest(&self, tid: Tid, start: Nanoseconds, deadline: Option<Nanoseconds>) -> bool {
+        let now = self.clock.now();
+        let has_timed_out = deadline.is_some_and(|deadline| deadline <= now);
+        let was_paused = |other: &Tid| *other != tid && self.tasks[*other].spin.paused_until > start;
+        let may_be_for_lock = || {
+            let is_short = now - start <= MAX_PAUSE && !has_timed_out;
+            is_short
+                && self.tasks[tid].spin.pace.is_polling()
+                && self.tasks.process_of(tid).threads.iter().any(was_paused)
+        };
+        now - start >= MIN_REST && !may_be_for_lock()
     }
 
     fn limit_clock_reads(&mut self, tid: Tid) {
@@ -211,8 +222,21 @@ impl Supervisor {
         let Some(mut check) = self.tasks[tid].spin.pace.current.as_mut().and_then(|it| it.check.take()) else {
             return false;
         };
-        match check.add_poll(self.tasks.process_of(tid), tid, registers) {
+        let process = self.tasks.process_of(tid);
+        // The vDSO counts its reads there.
+        let scratch = process.scratch..process.scratch + SCRATCH_BYTES;
+        let are_equal = |first: &MemorySnapshot, last: &MemorySnapshot| {
+            let changes = visible_changes(process, first, last, registers.sp());
+            changes.is_some_and(|it| it.words.iter().all(|word| scratch.contains(&word.address)))
+        };
+        match check.add_poll(tid, registers, process.memory.as_user(tid), are_equal) {
             None => self.loop_mut(tid).check = Some(check),
+            // Single steps need this signal, so nothing can tell whether the thread works.
+            Some(recurs) if is_ignored(tid.as_pid(), Signal::SIGTRAP) => {
+                let evidence = if recurs { Evidence::Waits } else { Evidence::Changes };
+                let seen = WindowSummary { evidence, ..WindowSummary::default() };
+                self.tasks[tid].spin.pace.end_observation(seen, 0, self.clock.now());
+            }
             Some(recurs) => {
                 self.tasks.process_of_mut(tid).remove_patches();
                 let length = match self.tasks[tid].spin.pace.is_first_observation() {

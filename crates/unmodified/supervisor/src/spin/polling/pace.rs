@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::spin::polling::calls::Call;
+use crate::spin::polling::call::Call;
 use crate::spin::polling::evidence::Evidence;
 use crate::spin::polling::prices::{CallKind, READS_PER_PAUSE, Standing, pause_after};
 use crate::spin::polling::recurrence::{READS_PER_POLL, RecurrenceCheck};
@@ -20,8 +20,8 @@ const TIME_TO_LEARN: Nanoseconds = MILLISECOND;
 const CALLS_PER_NEW_DATA: u64 = 32;
 /// The first pause for reads of the clock. A real machine needs about this long for them.
 const TIME_OF_FREE_READS: Nanoseconds = 32 * MICROSECOND;
-/// Work is paced like a wait for this long, which is below any usual timeout. Observations are slow, so this delay
-/// doubles with each one that shows no work.
+/// Work is paced like a wait for this long, which is below any usual timeout. Observations are slow, so for a
+/// thread's next loop this delay doubles with each one that has shown no work.
 const FIRST_OBSERVATION_AFTER: Nanoseconds = 32 * MILLISECOND;
 /// The same for a loop that yields, which is rarely work.
 const FIRST_OBSERVATION_OF_YIELDS_AFTER: Nanoseconds = 500 * MILLISECOND;
@@ -265,10 +265,8 @@ impl PollingLoop {
     fn price_of(&self, call: Call, standing: Standing) -> Nanoseconds {
         match call {
             Call::Yield => standing.price_of(CallKind::Yield),
-            Call::Write { lines: lines @ 1.., .. } => {
-                lines
-                    * standing.price_of(if self.recent.contains(&call) { CallKind::Syscall } else { CallKind::NewText })
-            }
+            Call::Write { lines: lines @ 1.., .. } => standing
+                .price_of_batch(if self.recent.contains(&call) { CallKind::Syscall } else { CallKind::NewText }, lines),
             Call::Write { .. } | Call::ReadClock | Call::Request(_) | Call::Input => {
                 standing.price_of(CallKind::Syscall)
             }
@@ -289,7 +287,7 @@ impl PollingLoop {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spin::polling::calls::Fingerprint;
+    use crate::spin::polling::call::Fingerprint;
 
     /// Makes calls and their pauses. Returns how much time has passed.
     fn time_of(pace: &mut ThreadPace, calls: impl IntoIterator<Item = Call>) -> Nanoseconds {

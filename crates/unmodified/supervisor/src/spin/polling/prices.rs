@@ -63,15 +63,21 @@ pub(super) struct Standing {
 
 impl Standing {
     pub fn price_of(self, kind: CallKind) -> Nanoseconds {
+        self.price_of_batch(kind, 1)
+    }
+
+    /// Returns the price of one call that stands for `count`, as a write of many lines does. The instructions between
+    /// two calls are paid only once.
+    pub fn price_of_batch(self, kind: CallKind, count: u64) -> Nanoseconds {
         let calls_per_pause = match kind {
             CallKind::ClockRead => READS_PER_PAUSE,
             CallKind::Syscall | CallKind::NewText => SYSCALLS_PER_PAUSE,
             CallKind::Yield => YIELDS_PER_PAUSE,
         };
         let highest = self.pause.div_ceil(calls_per_pause);
-        let Some(tariff) = Tariff::of(kind, self.seen.evidence) else { return highest };
+        let Some(tariff) = Tariff::of(kind, self.seen.evidence) else { return count * highest };
         let of_instructions = self.seen.steps_per_poll / STEPS_PER_NANOSECOND;
-        (self.paid / tariff.calls).max(tariff.least).min(highest).max(of_instructions)
+        (count * (self.paid / tariff.calls).max(tariff.least).min(highest)).max(of_instructions)
     }
 }
 

@@ -4,9 +4,8 @@
 
 use crate::arch::GeneralRegisters;
 use crate::ids::Tid;
-use crate::process::{Process, SCRATCH_BYTES};
+use crate::memory::UserMemory;
 use crate::registers::Registers;
-use crate::spin::probe::visible_changes;
 use crate::spin::snapshot::{MemorySnapshot, written_pages};
 
 /// The vDSO stops after so many reads. A round has one to four, so all stops are at the same one.
@@ -24,8 +23,15 @@ pub(super) struct RecurrenceCheck {
 }
 
 impl RecurrenceCheck {
-    /// Adds a stop at a poll. Returns whether the state recurs, once that is decided.
-    pub fn add_poll(&mut self, process: &Process, tid: Tid, registers: &Registers) -> Option<bool> {
+    /// Adds a stop at a poll. Returns whether the state recurs, once that is decided. `are_equal` compares two
+    /// copies of the memory.
+    pub fn add_poll(
+        &mut self,
+        tid: Tid,
+        registers: &Registers,
+        memory: UserMemory<'_>,
+        are_equal: impl Fn(&MemorySnapshot, &MemorySnapshot) -> bool,
+    ) -> Option<bool> {
         self.polls += 1;
         if self.polls > LAST_POLL || self.comparisons == MAX_COMPARISONS {
             return Some(false);
@@ -35,15 +41,12 @@ impl RecurrenceCheck {
             return None;
         }
         let Some(pages) = written_pages(tid) else { return Some(false) };
-        let memory = MemorySnapshot::of(process.memory.as_user(tid), &pages);
+        let memory = MemorySnapshot::of(memory, &pages);
         let Some((_, first)) = &self.first else {
             self.first = Some((registers.general(), memory));
             return None;
         };
         self.comparisons += 1;
-        // The vDSO counts its reads there.
-        let scratch = process.scratch..process.scratch + SCRATCH_BYTES;
-        let changes = visible_changes(process, first, &memory, registers.sp());
-        changes.is_some_and(|it| it.words.iter().all(|word| scratch.contains(&word.address))).then_some(true)
+        are_equal(first, &memory).then_some(true)
     }
 }

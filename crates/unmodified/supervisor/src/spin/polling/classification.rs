@@ -1,7 +1,6 @@
 //! Says which calls of a thread are the same.
 
 use std::fs;
-use std::hash::{DefaultHasher, Hash, Hasher as _};
 
 use nix::libc;
 use rustix::io::ioctl_fionread;
@@ -14,10 +13,12 @@ use crate::ids::{Fd, Tid};
 use crate::memory::UserMemory;
 use crate::process::fdinfo_field;
 use crate::registers::Registers;
+use crate::spin::polling::call::{Call, Fingerprint};
 use crate::syscalls::cost_of;
 
-/// Two writes are the same if they agree in so many bytes.
+/// Two writes are the same if they agree in so many bytes of so many buffers.
 const COMPARED_BYTES: u64 = 256;
+const COMPARED_BUFFERS: usize = 4;
 
 /// The syscalls that take data or a connection from an fd.
 pub(super) const READS: [i64; 7] = [
@@ -50,48 +51,20 @@ pub(super) fn is_impatient(syscall: &Registers) -> bool {
     }
 }
 
-/// A hash of what a call does. Pointers are left out, because a runtime may use new buffers in each round.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Fingerprint(u64);
-
-impl Fingerprint {
-    pub fn of(parts: impl Hash) -> Self {
-        let mut hasher = DefaultHasher::new();
-        parts.hash(&mut hasher);
-        Self(hasher.finish())
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Call {
-    /// These two belong to any loop.
-    ReadClock,
-    Yield,
-    /// It belongs to a loop that has made it recently.
-    Request(Fingerprint),
-    /// Likewise, whatever the bytes are. `lines` is 0 unless it goes to the node's output.
-    Write {
-        target: Fingerprint,
-        bytes: Fingerprint,
-        lines: u64,
-    },
-    /// It takes data from a stream, and so ends any loop.
-    Input,
-}
-
 impl Call {
     /// Describes any syscall that is not one of [`READS`].
     pub fn of_syscall(syscall: &Registers, lines: u64, memory: UserMemory<'_>) -> Self {
         let number = syscall.number();
         // The syscall itself reports a bad pointer.
         let path_at = |address: Address| memory.read_string(address, libc::PATH_MAX as usize).unwrap_or_default();
-        let offset = matches!(number, libc::SYS_pwrite64 | libc::SYS_pwritev).then(|| syscall.args()[3]);
-        let write_of = |start: Address, length: u64| Self::Write {
-            target: Fingerprint::of((number, syscall.fd().0)),
-            bytes: Fingerprint::of((length, offset, memory.read_prefix(start, length.min(COMPARED_BYTES) as usize))),
-            lines,
-        };
-        let TransferArgs { pointer, count, .. } = syscall.decode();
+        if let Some(buffers) = written_buffers(syscall, memory) {
+            let has_offset = matches!(number, libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2);
+            let prefix_of = |it: &Iovec| memory.read_prefix(it.iov_base, it.iov_len.min(COMPARED_BYTES) as usize);
+            let prefixes: Vec<_> = buffers.iter().take(COMPARED_BUFFERS).map(prefix_of).collect();
+            let offset = has_offset.then(|| syscall.args()[3]);
+            let bytes = Fingerprint::of((Iovec::total_length(&buffers), offset, prefixes));
+            return Self::Write { target: Fingerprint::of((number, syscall.fd().0)), bytes, lines };
+        }
         match number {
             arch::SYS_time
             | libc::SYS_clock_gettime
@@ -99,11 +72,6 @@ impl Call {
             | libc::SYS_times
             | libc::SYS_getrusage => Self::ReadClock,
             libc::SYS_sched_yield => Self::Yield,
-            libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto => write_of(pointer, count),
-            libc::SYS_writev | libc::SYS_pwritev => match memory.read::<Iovec>(pointer) {
-                Ok(first) => write_of(first.iov_base, first.iov_len),
-                Err(_) => write_of(pointer, 0),
-            },
             _ if FIRST_IS_PATH.contains(&number) => Self::Request(Fingerprint::of((number, path_at(syscall.decode())))),
             _ if SECOND_IS_PATH.contains(&number) => {
                 let (_dirfd, path): (Fd, Address) = syscall.decode();
@@ -122,6 +90,20 @@ impl Call {
             _ => Self::Request(Fingerprint::of(libc::SYS_read)),
         }
     }
+}
+
+/// Returns the buffers of a syscall that writes from memory. The syscall itself reports a bad pointer.
+pub(super) fn written_buffers(syscall: &Registers, memory: UserMemory<'_>) -> Option<Vec<Iovec>> {
+    let TransferArgs { pointer, count, .. } = syscall.decode();
+    let buffers = match syscall.number() {
+        libc::SYS_write | libc::SYS_pwrite64 | libc::SYS_sendto => {
+            Ok(vec![Iovec { iov_base: pointer, iov_len: count }])
+        }
+        libc::SYS_writev | libc::SYS_pwritev | libc::SYS_pwritev2 => memory.read_iovecs(pointer, count),
+        libc::SYS_sendmsg => memory.read(pointer).and_then(|header| memory.read_message_iovecs(&header)),
+        _ => return None,
+    };
+    Some(buffers.unwrap_or_default())
 }
 
 const FIRST_IS_PATH: [i64; 9] = [
