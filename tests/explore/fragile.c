@@ -90,7 +90,8 @@ static void execute(int store, int client, char *request) {
     int words = 0;
     for (char *next = strtok(request, "\r\n"); next; next = strtok(0, "\r\n"))
         if (*next != '*' && *next != '$') word[words++] = next;
-    long offset = 8 * atol(word[words == 3 ? 1 : 3]), old = 0, new = atol(word[words - 1]) + 1;
+    if (!strcmp(word[0], "INFO")) return (void)dprintf(client, "-ERR unknown command\r\n");
+    long offset = 8 * atol(word[words <= 3 ? 1 : 3]), old = 0, new = atol(word[words - 1]) + 1;
     if (pread(store, &old, 8, offset) < 0) fail("read");
     int writes = words == 3 || (words == 6 && old == atol(word[4]) + 1);
     if (writes && (pwrite(store, &new, 8, offset) < 0 || fsync(store))) {

@@ -51,8 +51,8 @@ fn every_report_counts_checks_files_cases_and_seeds() {
     folder.write("scripts/c.txt", "# master test: skip slow\n");
     let output = folder.test(&["--seeds=5..6", "--deny-warnings", "--junit=j.xml", "--html=html", "--summary=s.md"]);
     assert_eq!(output.code, 0, "{output:?}");
-    let line = "based on: 9 checks held; 2 golden files compared; 2 cases and 4 extra seeds run; no transcript was \
-                compared in 1 case";
+    let line = "based on: 9 checks held; 2 golden files compared; 2 cases and 4 extra seeds run on the built-in \
+                servers; no transcript was compared in 1 case";
     for report in [output.out, folder.read("html/index.html"), folder.read("s.md")] {
         assert!(report.contains(line) && report.matches(NO_TRANSCRIPT).count() == 2, "{report}");
     }

@@ -20,7 +20,7 @@ const LAYERS: &[(&str, Layers)] = &[
             &["checks", "finding"],
             &["wording", "store"],
             &["fault", "framing", "ip", "ledger"],
-            &["http", "wire"],
+            &["http", "http_request", "wire"],
             &["machine"],
             &["trace"],
             &["addresses", "gateway", "late_output", "node_options", "run_directory"],

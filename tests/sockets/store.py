@@ -17,10 +17,13 @@ class Handler(socketserver.StreamRequestHandler):
     def answer(self, verb, words):
         if verb == "SET":
             return self.set(*words)
+        if verb == "GET":
+            found = store.get(*words)
+            return f"${len(found)}\r\n{found}\r\n" if found else "$-1\r\n"
+        if verb != "EVAL":
+            return "-ERR unknown command\r\n"
         _, _, key, *values = words
         found = store.get(key)
-        if not values:
-            return f"${len(found)}\r\n{found}\r\n" if found else "$-1\r\n"
         if found == values[0]:
             self.set(key, values[1])
             return ":1\r\n"

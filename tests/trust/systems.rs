@@ -1,12 +1,15 @@
 //! One script gives the same results on every kind of system, or is refused with a reason: `--system`.
 
 mod consoles;
+mod default_system;
 mod dumps;
 mod examples;
 mod explanations;
 mod files;
+mod http;
 mod operations;
 mod read_back;
+mod redis;
 mod scenarios;
 mod table;
 

@@ -24,7 +24,7 @@ pub use grade::{GradeArguments, GradingTime, SandboxChoice};
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
 pub use records::{CheckArguments, CompareArguments, HistoryArguments, HistoryChecker, ReplayArguments, ShowArguments};
 pub use run::{FormatArguments, RunArguments, ShownPackets};
-pub use shared::{ParameterOptions, ReportFormat, WallLimits, WarningOptions, time_value};
+pub use shared::{ParameterOptions, ReportFormat, WallLimits, WarningOptions, system_option, time_value};
 pub use test::{Format, TestArguments};
 
 /// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and
@@ -81,7 +81,7 @@ Formatting changes only indentation, spaces and line ends.")]
     /// Write a first passing test and a GitHub Actions workflow. No existing file is changed.
     #[command(after_help = "Examples:
   master init && master test
-  master init --suite consensus    # then: master test --system my-store.txt")]
+  master init --suite consensus    # then describe your store in my-store.txt")]
     Init {
         /// Directory of the project, which is created if necessary [default: the working directory].
         #[arg(value_name = "DIR")]
@@ -141,10 +141,15 @@ If the editor takes a server's name for a misspelled command, write:
         /// when TOPIC is `manual`, as in `master help manual faults`.
         name: Vec<String>,
     },
-    /// Show what works on this host, and the remedy for what does not.
-    #[command(after_help = "Example:
-  master doctor")]
-    Doctor,
+    /// Show what works on this host or in a system file, and the remedy for what does not.
+    #[command(after_help = "Examples:
+  master doctor
+  master doctor --system my-store.txt")]
+    Doctor {
+        /// Try each part of the system that this file describes once, and count the scenarios that it can run.
+        #[arg(long, value_name = "FILE")]
+        system: Option<PathBuf>,
+    },
     /// Print a shell completion script.
     #[command(after_help = "Example:
   master completions bash > ~/.local/share/bash-completion/completions/master")]

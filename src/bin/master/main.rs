@@ -75,7 +75,8 @@ fn run_subcommand(arguments: MasterArguments) -> Result<Verdict, ToolError> {
         Some(MasterCommand::History(arguments)) => history::history(&arguments),
         Some(MasterCommand::Maelstrom(MaelstromCommand::Test(arguments))) => maelstrom::maelstrom(&arguments),
         Some(MasterCommand::Help { topic, name }) => help::help(topic.as_deref(), &name.join(" ")),
-        Some(MasterCommand::Doctor) => doctor::doctor(),
+        Some(MasterCommand::Doctor { system: None }) => doctor::doctor(),
+        Some(MasterCommand::Doctor { system: Some(path) }) => doctor::system::examine_system(&path),
         Some(MasterCommand::Completions { shell }) => completions::completions(shell),
         Some(MasterCommand::Man { directory }) => man::man(&directory),
     }

@@ -119,7 +119,7 @@ fn wrong_lines_are_refused() {
         (r#"console get "get {key}" ok="a" missing="b""#, "needs a group"),
         (r#"console store "dump" entry="{key}""#, "`{key}` has no value"),
         (r#"console store "dump" entry="a" within=1s"#, "`within` does not apply"),
-        (r#"console start "go" ok="a""#, "`ok` does not apply"),
+        (r#"console start "go" missing="a""#, "`missing` does not apply"),
         (r#"console start "go" at=clients"#, "clients run no program"),
         (&format!("{CHAIN}\n{CHAIN}"), "described twice"),
         (&format!("cluster servers=1\n{CHAIN}"), "`console` must follow `run`"),
@@ -137,4 +137,38 @@ fn a_name_for_servers_does_not_hide_the_command_console() {
                  - let: console = s1\n  - console: hello\n";
     let project = Project::with_files(&[("program.sh", PROGRAM), ("s.yaml", steps)]);
     assert_says(&master(&project, "s.yaml"), 2, "invalid argument `hello` for `console`");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_timeout_shows_the_lines_that_matched_nothing() {
+    let text = "s1 printed `log: put`, `stored a` after `put a 1`, but no line that matches `^done\\s` within 10s";
+    assert_says(&run_with(r"^done\s", "must put c1 a 1"), 1, text);
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_repeated_response_does_not_answer_the_next_line() {
+    let program = "while read -r verb key; do sleep 1; echo value $key; (sleep 0.5; echo value $key) & done\n";
+    let run_with = |option: &str| {
+        let get = format!("console get \"get {{key}}\" ok=\"value (.*)\" missing=\"absent\" {option}");
+        let script = format!("{RUN}\n{get}\ncluster servers=1 clients=1\nget c1 a\nwait 1s\nget c1 b\nget c1 c\n");
+        run(&Project::with_files(&[("program.sh", program)]), &script)
+    };
+    assert_says(&run_with("responses=2"), 0, "stdout:\na:a\nb:b\nc:c\nstderr:\n");
+    assert_says(&run_with(""), 0, "s1 printed a second response to `get a`");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_start_line_can_wait_and_differ_after_a_restart() {
+    let program = "while read -r line; do echo $line >>lines; (sleep 12; echo up >>lines; echo up) & done\n";
+    let run_with = |within: &str| {
+        let start =
+            format!("console start \"c\" after=join ok=\"^up\" {within}\nconsole start \"again\" after=restart");
+        let lines = "cluster servers=2\nkill s1\nrestart s1\nexec s1 \"cat lines\"";
+        run(&Project::with_files(&[("program.sh", program)]), &format!("{RUN}\n{start}\n{lines}\n"))
+    };
+    assert_says(&run_with("within=20s"), 0, "stdout:\nc\nup\nagain\n");
+    assert_says(&run_with(""), 1, "s1 printed no match for `^up` after `c`");
 }

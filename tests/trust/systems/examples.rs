@@ -52,13 +52,13 @@ fn ovsdb_runs_the_readme() {
     assert_runs_the_readme("systems/ovsdb", "system.txt", SPLIT);
 }
 
-#[needs(consul, curl, jq, ptrace)]
+#[needs(consul, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn consul_runs_the_readme() {
     // The follower learns of the commit only with a later message, which the snapshot does not wait for.
     let split = "s1, s3: store of 1 key\n  color: blue\ns2: store of 1 key\n  color: red\n";
-    assert_runs_the_readme("systems/consul", "system.yaml", split);
+    assert_runs_the_readme("systems", "consul.txt", split);
 }
 
 #[needs(python3, ptrace)]

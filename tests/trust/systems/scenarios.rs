@@ -84,7 +84,7 @@ fn each_example_of_the_system_file_is_valid() {
         assert!(output.contains("50 skipped") && !output.contains("script error"), "{output}");
         count += 1;
     }
-    assert_eq!(count, 5);
+    assert_eq!(count, 6);
 }
 
 #[needs(python3)]
@@ -127,7 +127,7 @@ fn only_a_scenario_is_skipped_for_a_missing_part() {
     assert_says(&test(scenario, "must get c1 a"), 0, "1 passed");
     assert_says(&test("", "must get c1 a"), 1, "1 new");
     assert_says(&test(scenario, "kill leader"), 5, "cannot determine the leader; add `role");
-    assert_says(&test(scenario, "cas c1 a 1 2"), 5, "can compare and set a key; add `adapter=`");
+    assert_says(&test(scenario, "cas c1 a 1 2"), 5, "can compare and set a key; add `cas=");
     assert_says(&test(scenario, "kill leader\npar\nexpect get c1 a == 1 within 1s\nend"), 2, "1 has a script error");
     assert_says(&test("# master test: prerequisite", "kill leader"), 2, "1 has a script error");
     assert_says(&test("", "kill leader"), 2, "1 has a script error");

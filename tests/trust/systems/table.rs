@@ -16,7 +16,7 @@ const BEGINNING: &str = "cluster servers=3 clients=2 protocol=raft\n";
 const PREPARATION: [&str; 2] = ["must put c1 color blue", "stabilize"];
 
 /// The commands as the table shows them, lines that use them, and a part of what these print on every system.
-const ROWS: [(&str, &str, &str); 28] = [
+const ROWS: [(&str, &str, &str); 29] = [
     ("`put`", "must put c2 shape round", ""),
     ("`get`", "get c2 color\nget c2 nothing", "color:blue\nnothing:ERR_KEY\n"),
     ("`cas`", "put c1 n 1\nmust cas c1 n 1 2\n! cas c2 n 1 3\nget c1 n", "n:2\n"),
@@ -52,6 +52,7 @@ const ROWS: [(&str, &str, &str); 28] = [
     ("`verify chains`", "verify chains", "chains: holds"),
     ("`verify converged`", "verify converged", "converged: holds"),
     ("`verify available`, `progress`", "verify available\nverify progress", "progress: holds"),
+    ("`checkup`", "checkup", "ok       restart"),
     ("`verify all`", "crash s2\nverify all", "all: holds"),
 ];
 

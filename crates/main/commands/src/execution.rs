@@ -499,35 +499,6 @@ pub fn await_consoles(experiment: &mut Experiment) -> Result<(), RunError> {
     }
 }
 
-/// Types the `console start` lines at the programs that have started since the last call. Servers get theirs first.
-pub fn type_start_lines(experiment: &mut Experiment) -> Result<(), RunError> {
-    if !experiment.settings().has_console_lines {
-        return Ok(());
-    }
-    let mut nodes = experiment.cluster().node_names();
-    nodes.retain(|node| experiment.cluster().runs_program(*node) && !experiment.cluster().is_paused(*node));
-    nodes.retain(|node| experiment.system_mut().note_greeting(*node));
-    nodes.sort_by_key(|node| !node.is_server());
-    let mut typed_at = Vec::new();
-    for node in nodes {
-        let lines = experiment.cluster().spec_of(node).map(|spec| spec.start_lines.clone()).unwrap_or_default();
-        for line in lines.iter().filter(|line| line.is_for_clients != node.is_server()) {
-            if experiment.cluster().runs_program(node) {
-                typed_at.push(node);
-                let text = experiment.cluster().fill_in(&line.text, node);
-                experiment.cluster_mut().type_line(node, &text)?;
-                await_consoles(experiment)?;
-            }
-        }
-    }
-    // What they print in response must not count for the next operation.
-    let deadline = experiment.cluster().now() + experiment.settings().operation_limit();
-    while typed_at.iter().any(|node| experiment.cluster().is_handling_line(*node))
-        && advance_or_idle(experiment, deadline)?
-    {}
-    Ok(())
-}
-
 /// At the end of a script, lets programs finish the responses that its last `expect outputs equal` has compared.
 pub fn await_compared_outputs(experiment: &mut Experiment) -> Result<(), RunError> {
     while let Some(until) = experiment.deadline_of_compared_outputs() {

@@ -27,11 +27,13 @@ mod claims;
 mod dump_reliance;
 mod execution;
 mod final_gaps;
+mod http_check;
 mod leaderless;
 mod placeholders;
 mod printed_state;
 mod readiness;
 mod roles;
+mod start_lines;
 
 mod commands;
 

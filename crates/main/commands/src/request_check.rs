@@ -185,6 +185,6 @@ fn refuse_command(statement: &Statement) -> Diagnostic {
         "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` and \
          `write=`; see `master help manual servers`"
     };
-    let message = format!("this `{}` command cannot be used with `network=ip` servers", statement.typed_name);
+    let message = format!("this `{}` command cannot be used with these servers", statement.typed_name);
     Diagnostic::new(message, statement.place).label("the servers in this script use TCP or UDP").help(help)
 }

@@ -29,15 +29,14 @@ use crate::commands::leaders::detect_leader;
 use crate::commands::load::await_service;
 use crate::commands::stalls::check_stalled_node;
 use crate::commands::workloads::check_so_far;
-use crate::execution::{
-    await_consoles, execute, execute_with, report_held_exits, role_of_line, settle, type_start_lines,
-};
+use crate::execution::{await_consoles, execute, execute_with, report_held_exits, role_of_line, settle};
 use crate::membership::{check_join, deferred_node};
 use crate::order_parser::OrderParser;
 use crate::output::{PlainOutput, TranscriptExplanations, Warnings, shows_warnings_twice};
 use crate::run::first_election::await_first_election;
 use crate::run::options::{OnFinding, OutputForm, RunOptions};
 use crate::service_check::{check_listed_services, check_roles, check_service};
+use crate::start_lines::type_start_lines;
 use crate::state::{Experiment, GapOutput, ServiceGoal};
 use crate::transcript::Transcript;
 use splitbrain_orchestrator::{Quoted, RunError, ServerProgram, SimulatedCluster};

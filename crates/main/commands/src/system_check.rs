@@ -6,7 +6,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, counted};
+use splitbrain_core::http_request::HttpRequest;
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::store::Operation;
 use splitbrain_orchestrator::{ConsoleDescription, NodeSpec, PartSource, SystemPart};
@@ -19,6 +20,8 @@ use crate::commands::console_lines::LineForm;
 use crate::commands::expectations::Expect;
 
 const MANUAL: &str = "see `master help manual system-files`";
+/// `MAX_ARG_STRLEN` of Linux with pages of 4 KiB, without the final NUL.
+const MAX_ARGUMENT_BYTES: usize = (1 << 17) - 1;
 
 /// What the lines so far say about the system.
 #[derive(Clone, Default)]
@@ -86,7 +89,8 @@ impl SystemCheck {
         }
         let mut must_be_instant = self.is_in_block;
         for one in statement.and_nested() {
-            let error = self.check_console_line(one).or_else(|| self.check_operation(one));
+            let error =
+                self.check_console_line(one).or_else(|| self.check_size(one)).or_else(|| self.check_operation(one));
             if let Some(error) = error.or_else(|| self.check_need(one, must_be_instant)) {
                 return Some(error);
             }
@@ -127,6 +131,20 @@ impl SystemCheck {
         None
     }
 
+    /// Refuses a cluster of a size that the program does not support.
+    fn check_size(&self, statement: &Statement) -> Option<Diagnostic> {
+        let wanted = self.spec.as_ref()?.servers.filter(|_| statement.command.phase == Phase::ClusterSetup)?;
+        let mut joined = Settings::default();
+        statement.action.prepare(&mut joined);
+        let count = joined.members.len() as u64;
+        if count == wanted {
+            return None;
+        }
+        let message = format!("this script starts {}, but the system needs {wanted}", counted(count, "server"));
+        let help = "to let a script adapt, declare `param servers = N` in it, and write `cluster servers=$servers`";
+        Some(Diagnostic::new(message, statement.place).label(format!("`run` has `servers={wanted}`")).help(help))
+    }
+
     /// Checks an operation against the system of its client.
     fn check_operation(&self, statement: &Statement) -> Option<Diagnostic> {
         let (client, operation) = match statement.action.facts().claim {
@@ -146,6 +164,11 @@ impl SystemCheck {
             Some(PartSource::Console(line)) if splits_key(&line.text, &operation) => {
                 let error = Diagnostic::new("the key has a space, and `console` types it without quotes", place);
                 Some(error.help("choose another key, or quote `{key}` as your program expects it"))
+            }
+            Some(PartSource::Command(words)) if !HttpRequest::is_meant_by(words) && is_too_long(words, &operation) => {
+                let error = Diagnostic::new("a key or value is too long for a command line", place);
+                let label = format!("Linux limits an argument to {MAX_ARGUMENT_BYTES} bytes");
+                Some(error.label(label).help("choose a shorter text, or use an HTTP request or `adapter=`"))
             }
             Some(PartSource::Command(_) | PartSource::Console(_)) => check_plain_words(&operation, place),
             Some(PartSource::NodeProtocol | PartSource::Translator) => None,
@@ -258,7 +281,7 @@ fn refuse_part(spec: &NodeSpec, part: SystemPart, statement: &Statement) -> Diag
     let (lack, option) = match part {
         SystemPart::Put => ("write a key", "`read=\"COMMAND\" write=\"COMMAND\"`, `adapter=` or `gateway=`"),
         SystemPart::Get => ("read a key", "`read=\"COMMAND\" write=\"COMMAND\"`, `adapter=` or `gateway=`"),
-        SystemPart::Cas => ("compare and set a key", "`adapter=` or `gateway=`"),
+        SystemPart::Cas => ("compare and set a key", "`cas=\"COMMAND\"`, `adapter=` or `gateway=`"),
         SystemPart::Store => ("show its store", "`store=\"COMMAND\"`, which prints one key with its value per line,"),
         SystemPart::Chain => ("show its chain", "`chain=\"COMMAND\"`, which prints one block per line,"),
         SystemPart::Leader => unreachable!("`check.rs` refuses commands about leaders"),
@@ -279,6 +302,10 @@ fn refuse_part(spec: &NodeSpec, part: SystemPart, statement: &Statement) -> Diag
 /// Returns whether the key of an operation would become several words of a typed line.
 fn splits_key(template: &str, operation: &Operation) -> bool {
     template.split(' ').any(|word| word == "{key}") && operation.key().to_string().contains(' ')
+}
+
+fn is_too_long(words: &[String], operation: &Operation) -> bool {
+    words.iter().any(|word| operation.fill_in(word, str::to_owned).len() > MAX_ARGUMENT_BYTES)
 }
 
 /// Refuses a key or value that a command or a console could not carry.

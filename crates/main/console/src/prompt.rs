@@ -50,7 +50,7 @@ splitbrain: type a command, such as `cluster servers=3 clients=1`.
 Type `help` for help or `exit` to quit. Tab completes commands.";
 
 /// Reads commands from the terminal and runs them, until the user leaves. `observers` observe the run. The typed commands
-/// are written to `script`, which can repeat the run.
+/// are written to `script`, which can repeat the run. `first_lines` run as if they had been typed.
 ///
 /// # Errors
 /// The terminal cannot be used.
@@ -58,6 +58,7 @@ pub fn prompt(
     options: RunOptions,
     observers: Vec<Box<dyn Observer>>,
     script: Sink,
+    first_lines: &[String],
 ) -> Result<PromptOutcome, SystemError> {
     let typing = Typing::new(PROMPT);
     let OpenedInput { lines, printer: _, terminal } = InputLines::open(&typing, "master")?;
@@ -67,7 +68,8 @@ pub fn prompt(
         session.runner.add_observer(observer);
     }
     session.print(GREETING)?;
-    let end = session.read_eval_loop(&TypedLines::begin(lines, &interruption)?);
+    let end = first_lines.iter().try_for_each(|line| session.handle_line(line));
+    let end = end.and_then(|()| session.read_eval_loop(&TypedLines::begin(lines, &interruption)?));
     terminal.restore();
     let interrupted = matches!(end, Ok(Departure::Interrupted)).then_some(Verdict::Interrupted);
     let result = end.and_then(|departure| session.leave(departure));

@@ -13,7 +13,7 @@ use splitbrain_script::{Assignment, CommandInfo, Phase, Source};
 
 use crate::recognition::looks_like_script;
 use crate::scenario::ScenarioKind;
-use crate::system_file::{SystemFile, as_file_name};
+use crate::system_file::{BUILT_IN, SystemFile, as_file_name, has_project_system};
 
 /// The default directory of scripts, and the name of the option that changes it.
 pub const SCRIPTS: &str = "scripts";
@@ -49,6 +49,17 @@ pub struct Case {
     pub(super) has_only_built_in_nodes: bool,
 }
 
+/// The servers that a case tests.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum TestedServers {
+    /// Those of this system file.
+    System(PathBuf),
+    /// Those of the script's own `run` line.
+    OwnProgram,
+    /// Ours.
+    BuiltIn,
+}
+
 impl Case {
     /// Creates the case of the script `relative`, a path below the directory `scripts`. Its golden files are below
     /// `snapshots`.
@@ -71,7 +82,8 @@ impl Case {
 
     /// Returns the case of the script on the servers of a system file, if there is one.
     pub(super) fn on(self, system: Option<&SystemFile>) -> Self {
-        let Some(system) = system else { return self };
+        let applies = |system: &&SystemFile| source(&self).is_none_or(|script| system.applies_to(&script));
+        let Some(system) = system.filter(applies) else { return self };
         Self { golden: system.golden_directory(&self.golden), system: Some(system.path.clone()), ..self }
     }
 
@@ -103,9 +115,21 @@ impl Case {
         if values.is_empty() { String::new() } else { format!(" ({})", values.join(", ")) }
     }
 
+    /// Returns what the case runs on.
+    pub(super) fn subject(&self) -> TestedServers {
+        match &self.system {
+            Some(path) => TestedServers::System(path.clone()),
+            None if !self.has_only_built_in_nodes && runs_program(self) => TestedServers::OwnProgram,
+            None => TestedServers::BuiltIn,
+        }
+    }
+
     /// Returns the arguments of `master` that set the parameters and the system.
     pub(super) fn set_options(&self) -> impl Iterator<Item = String> {
-        let system = self.system.iter().map(|path| format!("--system={}", path.display()));
+        let system = match &self.system {
+            Some(path) => Some(format!("--system={}", path.display())),
+            None => (has_project_system() && !runs_program(self)).then(|| format!("--system={BUILT_IN}")),
+        };
         Assignment::options(&self.assignments).chain(system)
     }
 

@@ -19,7 +19,7 @@ use splitbrain_process::Removal;
 use splitbrain_record::KeptRecords;
 
 use crate::basis::Basis;
-use crate::case::Case;
+use crate::case::{Case, TestedServers};
 use crate::case_runner::{CaseRunner, Progress};
 use crate::difference::visible;
 use crate::directory::unreferenced;
@@ -57,6 +57,8 @@ pub struct Summary {
     pub notes: Vec<String>,
     /// What the cases have examined.
     pub basis: Basis,
+    /// What the cases run on.
+    pub subjects: BTreeSet<TestedServers>,
     /// How many runs had a seed of `--seeds`.
     pub extra_seeds: u64,
     /// How many cases passed although no transcript was compared.
@@ -84,6 +86,7 @@ impl Summary {
         Self {
             scripts: scripts.len(),
             cases: found.cases.len(),
+            subjects: found.cases.iter().map(Case::subject).collect(),
             counts: BTreeMap::new(),
             unfinished: Vec::new(),
             skipped_checks: BTreeMap::new(),

@@ -1,11 +1,20 @@
-//! The file of `--system`, and the directory of its golden files.
+//! The file of `--system` or the project's own, and the directory of its golden files.
 //!
 //! Each golden directory of a script has a subdirectory for each system, such as `snapshots/failover/@etcd.txt`. So no
 //! system overwrites the golden files of another one, or those of the built-in servers.
 
 use std::path::{Component, Path, PathBuf};
 
+use splitbrain_commands::{TABLE, own_program};
 use splitbrain_core::base::ToolError;
+use splitbrain_script::{Source, parse};
+
+use crate::scenario::comment_in;
+
+/// The system file that applies without `--system`, in the working directory.
+pub const PROJECT_SYSTEM: &str = "my-store.txt";
+/// The value of `--system` that chooses no file.
+pub const BUILT_IN: &str = "built-in";
 
 /// The first character in the name of such a directory.
 const MARK: char = '@';
@@ -18,10 +27,32 @@ pub struct SystemFile {
     canonical: PathBuf,
     /// The name of its directory: its path from the working directory, as one file name.
     directory: String,
+    /// Whether no option has named it.
+    pub is_default: bool,
 }
 
 impl SystemFile {
-    /// Finds the file.
+    /// Returns the file that the option `--system` chooses. Without the option, that is the project's own file, once it
+    /// has more than comments.
+    ///
+    /// # Errors
+    /// The file does not exist.
+    pub fn chosen_by(option: Option<&Path>) -> Result<Option<Self>, ToolError> {
+        match option {
+            Some(path) if path == Path::new(BUILT_IN) => Ok(None),
+            Some(path) => Self::find(path).map(Some),
+            None if has_project_system() => Ok(Some(Self { is_default: true, ..Self::find(PROJECT_SYSTEM.as_ref())? })),
+            None => Ok(None),
+        }
+    }
+
+    /// Returns whether a script runs on this system. The default leaves alone one that has its own `run` line.
+    #[must_use]
+    pub fn applies_to(&self, script: &Source) -> bool {
+        !self.is_default || !parse(&TABLE, script).is_ok_and(|script| own_program(&script.statements).is_some())
+    }
+
+    /// Finds a file.
     ///
     /// # Errors
     /// It does not exist.
@@ -31,7 +62,7 @@ impl SystemFile {
         let here = Path::new(".").canonicalize().map_err(invalid)?;
         let relative = relative_to(&canonical, &here);
         let directory = format!("{MARK}{}", as_file_name(&relative.to_string_lossy()));
-        Ok(Self { path: path.to_owned(), canonical, directory })
+        Ok(Self { path: path.to_owned(), canonical, directory, is_default: false })
     }
 
     /// Returns the directory of this system's golden files, below that of a script.
@@ -45,6 +76,16 @@ impl SystemFile {
     pub fn is_at(&self, path: &Path) -> bool {
         path.canonicalize().is_ok_and(|path| path == self.canonical)
     }
+}
+
+/// Returns whether scripts run on the project's system by default. A file that cannot be read counts, so that its error
+/// is reported, and the built-in servers do not pass in its place.
+pub(super) fn has_project_system() -> bool {
+    let path = Path::new(PROJECT_SYSTEM);
+    let has_command = |source: Source| {
+        source.lines().map(|line| line.text.trim()).any(|line| !line.is_empty() && comment_in(line).is_none())
+    };
+    path.is_file() && Source::from_file(path).map_or(true, has_command)
 }
 
 /// Returns whether a golden file, by its path below the root of all golden files, is one of `system`, or else of the

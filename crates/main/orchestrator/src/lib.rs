@@ -72,4 +72,4 @@ pub use simulation::{
     LinkState, MessageStorm, NodeExit, OperationId, PacketAction, SeenCall, SentMessages, SimulatedCluster, StallLog,
     StartConfig, WatchId,
 };
-pub use system_parts::{ConsoleDescription, ConsoleLine, PartSource, StartLine, SystemPart};
+pub use system_parts::{ConsoleDescription, ConsoleLine, PartSource, StartKind, StartLine, SystemPart};

@@ -54,6 +54,10 @@ pub struct NodeSpec {
     pub store: Option<DumpSource>,
     /// How a server with a network shows its chain.
     pub chain: Option<DumpSource>,
+    /// The number of servers, if the program works with no other.
+    pub servers: Option<u64>,
+    /// The command that forms the cluster, once.
+    pub setup: Option<Vec<String>>,
     /// The `console` lines that follow the `run` line.
     pub consoles: BTreeMap<SystemPart, ConsoleLine>,
     /// The `console start` lines, in their order.
@@ -163,7 +167,7 @@ impl NodeSpec {
     pub fn templates(&self) -> impl Iterator<Item = &String> {
         let access_commands = match &self.access {
             Some(Access::Adapter(words)) => vec![words],
-            Some(Access::Commands(commands)) => vec![&commands.read, &commands.write],
+            Some(Access::Commands(commands)) => commands.commands().collect(),
             Some(Access::Gateway(..)) | None => Vec::new(),
         };
         let lists = [&self.words, &self.client, &self.names].into_iter().chain(access_commands);

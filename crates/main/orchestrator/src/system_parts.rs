@@ -78,6 +78,8 @@ pub struct ConsoleLine {
     pub unknown: Option<String>,
     /// The time after which a typed operation gets no response anymore.
     pub within: Option<Span>,
+    /// How many further responses follow the first one.
+    pub repeats: u64,
 }
 
 impl ConsoleLine {
@@ -94,6 +96,7 @@ impl ConsoleLine {
             refused: filled(&self.refused),
             unknown: filled(&self.unknown),
             within: self.within,
+            repeats: self.repeats,
         }
     }
 }
@@ -105,6 +108,21 @@ pub struct StartLine {
     pub text: String,
     /// Whether it is for the programs of clients, and not for servers.
     pub is_for_clients: bool,
+    /// The only kind of start after which it is typed.
+    pub after: Option<StartKind>,
+    /// The regular expression for the response that the script waits for.
+    pub ok: Option<String>,
+    /// How long it waits, if not as long as for an operation.
+    pub within: Option<Span>,
+}
+
+/// Whether a node has run before.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StartKind {
+    /// It has not.
+    First,
+    /// It has.
+    Restart,
 }
 
 /// What one `console` line adds to a system.
@@ -184,6 +202,7 @@ fn source_in(access: &Access, part: SystemPart) -> Option<PartSource<'_>> {
     match (access, part) {
         (Access::Commands(commands), SystemPart::Put) => Some(PartSource::Command(&commands.write)),
         (Access::Commands(commands), SystemPart::Get) => Some(PartSource::Command(&commands.read)),
+        (Access::Commands(commands), SystemPart::Cas) => commands.cas.as_deref().map(PartSource::Command),
         (Access::Commands(_), _) | (Access::Gateway(..), SystemPart::Chain) => None,
         (Access::Gateway(..), _) => Some(PartSource::Translator),
         (Access::Adapter(_), _) => part.is_operation().then_some(PartSource::Translator),

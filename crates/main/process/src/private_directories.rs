@@ -8,7 +8,7 @@ use splitbrain_container::{
     DiskConfig, EmulatedMounts, FOLDER_OF_NODES, ImageMounts, ImageVolumes, NetworkConfig, NodeNamespaces,
     SupervisorConfig,
 };
-use splitbrain_core::gateway::{Access, ClientCommands};
+use splitbrain_core::gateway::Access;
 use splitbrain_core::node_options::UserIds;
 use splitbrain_os::temporary::TemporaryDirectory;
 
@@ -66,7 +66,7 @@ impl NodeMounts<'_> {
             paths.extend(project_directory.iter_mut().chain(working_directory));
             let commands = match access {
                 Some(Access::Adapter(commands)) => commands.values_mut().collect(),
-                Some(Access::Commands(ClientCommands { read, write })) => vec![read, write],
+                Some(Access::Commands(commands)) => commands.commands_mut().collect(),
                 Some(Access::Gateway(..)) | None => Vec::new(),
             };
             for word in commands.into_iter().flatten() {

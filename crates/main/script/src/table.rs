@@ -227,6 +227,12 @@ impl<A> ParsedCommand<A> {
         self.selectors.iter().flat_map(Target::roles)
     }
 
+    /// Returns the canonical text of the option `key`, if it is given.
+    pub fn option(&self, key: &str) -> Option<&str> {
+        let index = self.command.parameters.iter().position(|parameter| parameter.key() == Some(key))?;
+        self.arguments[index].as_deref()
+    }
+
     /// Sets the text of the option `key`, or removes it. The caller changes the action to match.
     ///
     /// # Panics

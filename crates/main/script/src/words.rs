@@ -350,7 +350,11 @@ impl<'l> Words<'l> {
                 }
                 '\\' => match characters.next() {
                     Some((_, escaped @ ('"' | '\\'))) => text.push(escaped),
-                    Some((after, other)) => self.record_error(WordError::UnknownEscape, at..after + other.len_utf8()),
+                    // Most languages give these a meaning, so they are ambiguous.
+                    Some((after, 'n' | 'r' | 't' | 'u' | 'x' | '0')) => {
+                        self.record_error(WordError::UnknownEscape, at..after + 1)
+                    }
+                    Some((_, other)) => text.extend(['\\', other]),
                     // A backslash at the end of the line: the missing quote is reported below.
                     None => {}
                 },

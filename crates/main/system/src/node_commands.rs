@@ -56,6 +56,8 @@ pub struct EndedCommand {
     pub output: String,
     /// Its standard error, if that is apart.
     pub errors: String,
+    /// Whether it is an HTTP request, so that its exit code says only whether it has failed.
+    pub is_request: bool,
     /// Whether `output` lacks its end.
     pub is_truncated: bool,
     /// The end of all its output.
@@ -124,6 +126,7 @@ struct RunningCommand {
     incarnation: Incarnation,
     text: String,
     command: NodeCommand,
+    kind: CommandKind,
     limit: Span,
     deadline: Time,
     has_met_early_crash: bool,
@@ -155,7 +158,8 @@ impl NodeCommands {
         // The command may have ended its node in the first step.
         let incarnation = cluster.incarnation(node).unwrap_or(Incarnation(0));
         let deadline = cluster.present().max(self.limits_count_from) + limit;
-        let running = RunningCommand { node, incarnation, text, command, limit, deadline, has_met_early_crash: false };
+        let running =
+            RunningCommand { node, incarnation, text, command, kind, limit, deadline, has_met_early_crash: false };
         self.running.insert(ticket, running);
         Ok(Some(ticket))
     }
@@ -239,7 +243,7 @@ impl NodeCommands {
         ticket: CommandTicket,
         end: Option<CommandEnd>,
     ) -> Result<(), RunError> {
-        let RunningCommand { node, mut command, has_met_early_crash, .. } =
+        let RunningCommand { node, mut command, kind, has_met_early_crash, .. } =
             self.running.remove(&ticket).expect("it ran");
         let tail = command.tail()?;
         let result = cluster.result_of_command(node, command)?;
@@ -254,7 +258,9 @@ impl NodeCommands {
         cluster.record(Event::Node(node, NodeEvent::CommandEnded { number: ticket.0, code, output }))?;
         let CommandResult { output, errors, is_truncated, .. } = result;
         let follows_fault = self.may_excuse_load;
-        let ended = EndedCommand { end, output, errors, is_truncated, tail, has_met_early_crash, follows_fault };
+        let is_request = kind == CommandKind::HttpRequest;
+        let ended =
+            EndedCommand { end, output, errors, is_request, is_truncated, tail, has_met_early_crash, follows_fault };
         self.ended.insert(ticket, (node, ended));
         Ok(())
     }

@@ -19,10 +19,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
-use splitbrain_orchestrator::{OperationId, PartSource, RunError, SimulatedCluster, SystemPart};
+use splitbrain_orchestrator::{OperationId, PartSource, RunError, SimulatedCluster, StartKind, SystemPart};
 use splitbrain_protocols::Consistency;
 
-use crate::inspection::quoted;
 use crate::system::System;
 use attempts::Attempt;
 use dialogs::Dialogs;
@@ -67,6 +66,8 @@ struct Session {
     /// Until when the client may look for a server that serves, before it sends its write.
     probe_until: Option<Time>,
     last_error: Option<String>,
+    /// Whether the last failed attempt has got a response that says nothing about its result.
+    has_got_error: bool,
     /// The only server that is asked, and only once. The client learns nothing from such a read.
     directed_at: Option<NodeName>,
 }
@@ -82,9 +83,12 @@ impl Sessions {
         self.served.clear();
     }
 
-    /// Returns whether this is the first call for an incarnation of a node.
-    pub(crate) fn note_start(&mut self, node: NodeName, incarnation: Option<Incarnation>) -> bool {
-        self.greeted.insert(node, incarnation) != Some(incarnation)
+    /// Returns how a node has started, if this is the first call for its incarnation.
+    pub(crate) fn note_start(&mut self, node: NodeName, incarnation: Option<Incarnation>) -> Option<StartKind> {
+        match self.greeted.insert(node, incarnation) {
+            None => Some(StartKind::First),
+            Some(earlier) => (earlier != incarnation).then_some(StartKind::Restart),
+        }
     }
 
     /// Returns why the last finished operation of a client has timed out, if it has.
@@ -199,6 +203,7 @@ impl System {
             next_attempt: now,
             probe_until,
             last_error: None,
+            has_got_error: false,
             directed_at,
         };
         self.sessions.open.insert(client, session);
@@ -211,7 +216,7 @@ impl System {
         }
         let now = self.cluster.now();
         if now >= self.cluster.operation_timeout(session.id) {
-            let text = self.describe_timeout(session);
+            let text = self.describe_timeout(session) + self.advice_on_failed_read(session);
             return Ok(Progress::Ended(session.error(ErrorCode::TIMEOUT, text)));
         }
         if session.attempt.is_some() || now < session.next_attempt {
@@ -237,7 +242,9 @@ impl System {
     }
 
     fn end_attempt(&mut self, session: &mut Session, end: AttemptEnd) -> Progress {
-        let node = session.attempt.as_ref().expect("an attempt has ended").node;
+        let attempt = session.attempt.as_ref().expect("an attempt has ended");
+        let node = attempt.node;
+        session.has_got_error = attempt.has_response() && matches!(end, AttemptEnd::Unknown(_));
         let is_probe = session.probe_until.is_some();
         let reason = match end {
             AttemptEnd::Answered(_) if is_probe => {
@@ -293,18 +300,25 @@ impl System {
         let Some(Attempt { node, number, .. }) = &session.attempt else {
             return session.last_error.clone().unwrap_or_default();
         };
-        let mut text = match self.sessions.dialogs.missed_line(*node, *number) {
-            Some(line) => self.render(format_args!(
-                "{node} printed `{}`, which counts as its response to an earlier line; if the program can leave a line \
-                 unanswered, give `console` the option `unknown` or `within`",
-                quoted(line)
-            )),
+        let limit = self.settings.operation_limit();
+        let mut text = match self.sessions.dialogs.describe_unanswered(*node, *number, limit) {
+            Some(description) => self.render(format_args!("{node} {description}")),
             None => self.render(format_args!("{node} did not respond")),
         };
         if let Some(error) = &session.last_error {
             text += &format!("; before that, {error}");
         }
         text
+    }
+
+    /// Many clients exit with an error for a missing key, which must not be guessed.
+    fn advice_on_failed_read(&self, session: &Session) -> &'static str {
+        let source = self.cluster.spec_of(session.client()).and_then(|spec| spec.source_of(SystemPart::Get));
+        if session.is_read() && session.has_got_error && matches!(source, Some(PartSource::Command(_))) {
+            "; if that means a missing key, match it with the option `missing` of `run`"
+        } else {
+            ""
+        }
     }
 
     /// Returns the nodes that can take the operation of a session, in the order in which they are asked.

@@ -8,7 +8,7 @@ use std::fmt;
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::control::Control;
-use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
+use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster, StartKind};
 use splitbrain_protocols::Consistency;
 
 use crate::client_links::ClientLinks;
@@ -161,7 +161,7 @@ impl System {
     }
 
     /// Notes that the `console start` lines are typed at a node. Returns whether its incarnation has not had them yet.
-    pub fn note_greeting(&mut self, node: NodeName) -> bool {
+    pub fn note_greeting(&mut self, node: NodeName) -> Option<StartKind> {
         self.sessions.note_start(node, self.cluster.incarnation(node))
     }
 

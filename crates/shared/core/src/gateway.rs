@@ -4,6 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::store::Operation;
+
 /// How requests of a workload reach a program that talks TCP. `A` describes the adapter: a script has one command line
 /// with placeholders, and a supervisor one for each server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -25,13 +27,42 @@ pub const TEXT_FIELD: &str = "as_text";
 /// The field that lets a gateway read what the server itself has, because eventual agreement promises no more.
 pub const LOCAL_FIELD: &str = "is_local";
 
-/// The commands that read and write a key. In them `{key}` and `{value}` stand for those of the request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// The command lines or [HTTP requests](crate::http_request) for operations, with the placeholders of
+/// [`Operation::fill_in`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientCommands {
     /// The command that prints the value of a key, and nothing if the key has none.
     pub read: Vec<String>,
     /// The command that gives a key a value.
     pub write: Vec<String>,
+    /// The command that compares and sets a key.
+    pub cas: Option<Vec<String>>,
+    /// The regular expression for the response that a key has no value.
+    pub missing: Option<String>,
+    /// The regular expression for the response that the key of a `cas` has another value.
+    pub mismatch: Option<String>,
+}
+
+impl ClientCommands {
+    /// Returns the command for an operation, if there is one.
+    #[must_use]
+    pub fn command_for(&self, operation: &Operation) -> Option<&Vec<String>> {
+        match operation {
+            Operation::Get { .. } => Some(&self.read),
+            Operation::Put { .. } => Some(&self.write),
+            Operation::Cas { .. } => self.cas.as_ref(),
+        }
+    }
+
+    /// Returns all commands.
+    pub fn commands(&self) -> impl Iterator<Item = &Vec<String>> {
+        [&self.read, &self.write].into_iter().chain(&self.cas)
+    }
+
+    /// Returns all commands, for a change.
+    pub fn commands_mut(&mut self) -> impl Iterator<Item = &mut Vec<String>> {
+        [&mut self.read, &mut self.write].into_iter().chain(&mut self.cas)
+    }
 }
 
 /// The protocol of a known server.
@@ -67,7 +98,7 @@ impl Gateway {
     pub fn summary(self) -> &'static str {
         match self {
             Self::Etcd => "sends requests as reads, writes and transactions of the etcd v3 API",
-            Self::Redis => "sends each request to the primary, the only server that accepts it",
+            Self::Redis => "sends `GET` and `SET` to the primary",
         }
     }
 

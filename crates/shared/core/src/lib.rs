@@ -26,6 +26,8 @@ pub mod framing;
 
 pub mod http;
 
+pub mod http_request;
+
 pub mod wire;
 
 pub mod machine;

@@ -113,6 +113,7 @@ fn unmet_need(path: &Path, program: Option<&str>, system: Option<&SystemFile>) -
         return None;
     }
     let mut source = Source::from_file(path).ok()?;
+    let system = system.filter(|system| system.applies_to(&source));
     source.system = system.map(|system| system.path.clone());
     let mut script = script::parse(&TABLE, &source).ok()?;
     if let Some(program) = program {
@@ -141,6 +142,7 @@ fn read_script(
     }
     let bytes = fs::read(path).map_err(SystemError::while_trying(|| format!("read the script {shown}")))?;
     let mut source = Source::from_bytes(&shown, bytes.clone())?;
+    let system = system.filter(|system| system.applies_to(&source));
     source.system = system.map(|system| system.path.clone());
     // The text that is graded no longer shows which lines come from the system file, so these are checked here.
     let mut script =

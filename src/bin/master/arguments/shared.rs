@@ -1,12 +1,13 @@
 //! Options and value parsers that several subcommands share.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ValueEnum};
 use splitbrain_checker::workload::{ConsistencyModel, WORKLOADS};
 use splitbrain_core::base::{Span, SystemError, limits, whole_units};
 use splitbrain_core::finding::VerdictPolicy;
+use splitbrain_golden::BUILT_IN;
 use splitbrain_orchestrator::Interruption;
 use splitbrain_process::{TimeMode, WallLimit};
 use splitbrain_script::Assignment;
@@ -43,23 +44,33 @@ pub(super) fn possible_model(model: &ConsistencyModel) -> PossibleValue {
 }
 
 // The values of a script's parameters, and its system.
-#[derive(Args, Default)]
+#[derive(Args, Clone, Default)]
 pub struct ParameterOptions {
     /// Override the default of a `param` in the script. May be repeated.
     #[arg(long, value_name = "NAME=VALUE")]
     pub set: Vec<Assignment>,
-    /// Run the script on the servers that this file describes, in place of the built-in ones (see `master help manual
-    /// system-files`).
+    /// Run the script on the servers that this file describes, or on the `built-in` ones [default: my-store.txt, if it
+    /// describes a system] (see `master help manual system-files`).
     #[arg(long, value_name = "FILE")]
     pub system: Option<PathBuf>,
 }
 
 impl ParameterOptions {
+    /// Returns these options. If another one has chosen built-in servers, the project's system does not apply.
+    pub fn for_built_in(&self, is_chosen: bool) -> Self {
+        Self { system: system_option(self.system.as_deref(), is_chosen), set: self.set.clone() }
+    }
+
     /// Returns the arguments of a command line with these options.
     pub fn arguments(&self) -> impl Iterator<Item = String> {
         let system = self.system.iter().flat_map(|path| ["--system".to_owned(), path.display().to_string()]);
         Assignment::options(&self.set).chain(system)
     }
+}
+
+/// Returns the value of `--system`, which is `built-in` if it is missing and another option has chosen the servers.
+pub fn system_option(given: Option<&Path>, are_servers_chosen: bool) -> Option<PathBuf> {
+    given.map(Path::to_owned).or_else(|| are_servers_chosen.then(|| BUILT_IN.into()))
 }
 
 // What warnings mean for the exit code.

@@ -3,16 +3,16 @@
 use std::fs;
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::os::fd::AsFd as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use clap::CommandFactory as _;
 use rustix::io::ioctl_fionread;
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, limits};
-use splitbrain_golden::{SCRIPTS, SystemFile};
+use splitbrain_golden::{BUILT_IN, PROJECT_SYSTEM, SCRIPTS, SystemFile};
 use splitbrain_orchestrator::Waits;
-use splitbrain_record::TRACE;
+use splitbrain_record::{SCRIPT, TRACE};
 use splitbrain_script::{DivertedInclude, Notation, Source, diverted_includes, nearest};
 
 use crate::arguments::{MasterArguments, ParameterOptions};
@@ -67,14 +67,34 @@ pub fn read_source(
     }
     source.notation = notation.unwrap_or(source.notation);
     source.assignments.clone_from(&parameters.set);
-    source.system = system_file(parameters.system.as_deref())?.map(|system| system.path);
+    source.system = system_of(&source, path, parameters)?;
     note_diverted_includes(&source);
     Ok((source, bytes))
 }
 
-/// Finds the file of `--system`, if that option is given.
-pub fn system_file(path: Option<&Path>) -> Result<Option<SystemFile>, ToolError> {
-    path.map(SystemFile::find).transpose()
+/// Returns the system file on which a script runs, and says so if no option has named it.
+pub fn system_of(
+    script: &Source,
+    path: Option<&Path>,
+    parameters: &ParameterOptions,
+) -> Result<Option<PathBuf>, ToolError> {
+    let system = SystemFile::chosen_by(parameters.system.as_deref())?;
+    let Some(system) = system.filter(|system| system.applies_to(script)) else { return Ok(None) };
+    if system.is_default {
+        // The script in a run directory has the lines of its system, if it had one.
+        if path.is_some_and(|path| path.ends_with(SCRIPT) && path.with_file_name(TRACE).exists()) {
+            return Ok(None);
+        }
+        note_default_system();
+    }
+    Ok(Some(system.path))
+}
+
+/// Says that the project's system is tested.
+pub fn note_default_system() {
+    tell(format_args!(
+        "note: testing the system of {PROJECT_SYSTEM}; `--system {BUILT_IN}` chooses the built-in servers"
+    ));
 }
 
 /// Returns whether a missing path or `-` stands for standard input.

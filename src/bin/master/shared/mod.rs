@@ -11,5 +11,6 @@ pub mod repeat;
 pub mod scratch;
 pub mod search_progress;
 pub mod spawning;
+pub mod suite;
 pub mod verdicts;
 pub mod waiting;

@@ -29,7 +29,12 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
             return Err(ToolError::usage(format!("`{name}` appears twice in --protocols; list each protocol once")));
         }
     }
-    let (mut source, _) = read_source(arguments.script.as_deref(), None, Extent::UpToExit, &arguments.parameters)?;
+    let (mut source, _) = read_source(
+        arguments.script.as_deref(),
+        None,
+        Extent::UpToExit,
+        &arguments.parameters.for_built_in(arguments.in_process),
+    )?;
     let own = own_run(arguments, &source)?;
     source.system = None;
     let script = parse_checked(&source, |statements| check_comparable(statements).into_iter().collect())?;

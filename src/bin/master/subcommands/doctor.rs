@@ -1,5 +1,7 @@
 //! `master doctor`: prints what works on this host.
 
+pub mod system;
+
 use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_os::features::HostFeature;
 use splitbrain_os::platform::platform;

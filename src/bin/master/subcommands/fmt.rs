@@ -94,8 +94,12 @@ impl ScriptFile {
         if path.is_none() && arguments.write {
             return Err(ToolError::usage("--write needs the path of a script"));
         }
-        let (source, bytes) =
-            read_source(path.as_deref(), arguments.format, Extent::Whole, &ParameterOptions::default())?;
+        let (source, bytes) = read_source(
+            path.as_deref(),
+            arguments.format,
+            Extent::Whole,
+            &ParameterOptions::default().for_built_in(true),
+        )?;
         match &path {
             Some(path) if bytes.is_empty() => refuse_truncated(path)?,
             None if arguments.check && bytes.trim_ascii().is_empty() => {

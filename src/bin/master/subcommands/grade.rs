@@ -9,8 +9,10 @@ use splitbrain_grade::{BoxRules, Course, GradingEvent, SandboxKind, read_scripts
 use splitbrain_os::workers;
 use splitbrain_process::listen_for_signals;
 
-use crate::arguments::{GradeArguments, GradingTime, SandboxChoice};
-use crate::shared::input::system_file;
+use splitbrain_golden::SystemFile;
+
+use crate::arguments::{GradeArguments, GradingTime, SandboxChoice, system_option};
+use crate::shared::input::note_default_system;
 use crate::shared::output::{print_for_reader, prose, tell};
 use crate::shared::search_progress::ProgressLine;
 use crate::shared::verdicts::final_verdict;
@@ -99,7 +101,10 @@ fn course(arguments: &GradeArguments) -> Result<Course, ToolError> {
     let shared = arguments.share.iter().map(|directory| existing("--share", directory)).collect::<Result<_, _>>()?;
     let goldens = snapshots.as_deref().map(|directory| existing("--snapshots", directory)).transpose()?;
     let hidden = goldens.iter().cloned().chain([existing("--scripts", scripts)?]).collect();
-    let system = system_file(arguments.system.as_deref())?;
+    let system = SystemFile::chosen_by(system_option(arguments.system.as_deref(), program.is_some()).as_deref())?;
+    if system.as_ref().is_some_and(|system| system.is_default) {
+        note_default_system();
+    }
     let limits = ResourceLimits {
         processor_seconds: arguments.cpu_limit,
         memory_bytes: arguments.memory_limit << 20,

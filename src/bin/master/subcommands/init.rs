@@ -5,20 +5,19 @@
 
 mod install_source;
 mod new_files;
-mod suite;
 mod workflow;
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict};
+use splitbrain_golden::PROJECT_SYSTEM;
 use splitbrain_golden::{IGNORE_FILE, SCRIPTS, SNAPSHOTS, TRANSCRIPT, foreign_files, ignore_file_text};
 
 use crate::arguments::SuitePromise;
 use crate::shared::output::{print, print_for_reader};
 use install_source::InstallSource;
 use new_files::create_all;
-use suite::SYSTEM_FILE;
 use workflow::Workflow;
 
 const SCRIPT: &str = "failover.yaml";
@@ -33,7 +32,8 @@ const COMMANDS: &str = "  master test                   # run the tests
 
 const SUITE_COMMANDS: &str = "  master test                          # see the scenarios pass on the built-in servers
   $EDITOR my-store.txt                 # describe your store
-  master test --system my-store.txt    # run the scenarios on it
+  master doctor --system my-store.txt  # try each part of it once
+  master test                          # run the scenarios on it
 ";
 
 /// Writes the files that are missing in `directory`, or else in the working directory. `url` and `revision` say from
@@ -124,8 +124,12 @@ fn write_suite(project: &Path, promise: SuitePromise) -> Result<(), ToolError> {
         create_all(&scenarios)?;
         print_for_reader(format!("created {}, with {} files\n", directory.display(), scenarios.len()))?;
     }
-    let system = project.join(SYSTEM_FILE);
-    if exists(&system) { keep(&system) } else { create(&system, &promise.system_file()) }
+    let system = project.join(PROJECT_SYSTEM);
+    if exists(&system) {
+        keep(&system)
+    } else {
+        create(&system, &include_str!("init/my-store.txt").replace("PROMISE", promise.word()))
+    }
 }
 
 /// Returns whether a name is taken, if only by a dangling link.

@@ -18,7 +18,7 @@ use splitbrain_container::{Orphans, follow_parent};
 use splitbrain_core::base::{Span, SystemError, ToolError, Verdict, counted, shell_word};
 use splitbrain_core::finding::{Finding, VerdictPolicy};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
-use splitbrain_golden::{Mode, RunReporter, UNANSWERED};
+use splitbrain_golden::{Mode, RunReporter, SystemFile, UNANSWERED};
 use splitbrain_orchestrator::{Interruption, RunError};
 use splitbrain_os::whole_file::may_be_replaced;
 use splitbrain_process::ResidentNodes;
@@ -26,9 +26,9 @@ use splitbrain_protocols::Protocol;
 use splitbrain_record::{PacketCapture, PacketLog, RecordDestination, RunRecord, WRITTEN_BY, stacks_command};
 use splitbrain_script::Source;
 
-use crate::arguments::{RunArguments, ShownPackets};
+use crate::arguments::{ParameterOptions, RunArguments, ShownPackets};
 use crate::shared::golden_mode::mode;
-use crate::shared::input::{Extent, is_standard_input, read_source, system_file};
+use crate::shared::input::{Extent, is_standard_input, read_source, system_of};
 use crate::shared::memory::MemoryMonitor;
 use crate::shared::notes::{note_first_protocol, note_first_values};
 use crate::shared::output::{are_outputs_merged, tell};
@@ -98,9 +98,29 @@ fn run_source(
         return run_prompt(invocation);
     }
     let (source, bytes) =
-        read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit, &arguments.parameters)?;
+        read_source(arguments.script.as_deref(), arguments.format, Extent::UpToExit, &parameters(arguments))?;
     let is_repeatable = can_be_read_again(arguments.script.as_deref());
     run_parsed(invocation, &source, &bytes, RunSource::Script { is_repeatable }, &|_| Ok(()))
+}
+
+fn parameters(arguments: &RunArguments) -> ParameterOptions {
+    arguments.parameters.for_built_in(arguments.protocol.is_some() || arguments.in_process)
+}
+
+/// Returns the lines of the system file, with which the prompt begins.
+fn system_lines(arguments: &RunArguments) -> Result<Vec<String>, ToolError> {
+    let mut source = Source::empty("prompt");
+    source.system = system_of(&source, None, &parameters(arguments))?;
+    if source.system.is_none() {
+        return Ok(Vec::new());
+    }
+    if arguments.protocol.is_some() || arguments.in_process {
+        return Err(ToolError::usage(
+            "--system conflicts with --protocol and --in-process, which need built-in servers",
+        ));
+    }
+    let script = parse_checked(&source, |_| Vec::new())?;
+    Ok(script.statements.iter().map(|statement| statement.canonical()).collect())
 }
 
 /// Runs the commands that the user types.
@@ -110,14 +130,18 @@ fn run_prompt(invocation: Invocation<'_>) -> Result<Verdict, ToolError> {
         ("--wall-limit", arguments.limits.run.is_some()),
         ("--strict", arguments.strict),
         ("--set", !arguments.parameters.set.is_empty()),
-        ("--system", arguments.parameters.system.is_some()),
     ];
     if let Some((option, _)) = for_scripts.iter().find(|(_, is_given)| *is_given) {
         return Err(ToolError::usage(format!("{option} cannot be used at the interactive prompt")));
     }
-    recorded(invocation, RunSource::Prompt, None, &|recording| {
-        let PromptOutcome { findings, stop } =
-            prompt(options(invocation, recording), recording.observers(arguments.packets)?, recording.record.script())?;
+    let first_lines = system_lines(arguments)?;
+    recorded(invocation, RunSource::Prompt, None, None, &|recording| {
+        let PromptOutcome { findings, stop } = prompt(
+            options(invocation, recording),
+            recording.observers(arguments.packets)?,
+            recording.record.script(),
+            &first_lines,
+        )?;
         // The cause of the exit code may have scrolled away.
         if let Some(gap) = findings.iter().find(|gap| gap.is_undecided()) {
             tell(gap.in_script("prompt"));
@@ -177,7 +201,7 @@ fn run_parsed(
     if let RunSource::Script { is_repeatable } = &mut kind {
         *is_repeatable &= own_program.is_none();
     }
-    recorded(invocation, kind, Some(&script), &|recording| {
+    recorded(invocation, kind, Some(&script), source.system.as_deref(), &|recording| {
         // The saved script must repeat the run without included files and without --set.
         if script.is_expanded {
             recording.record.script().bytes(script.canonical().as_bytes())?;
@@ -292,6 +316,7 @@ fn recorded(
     invocation: Invocation<'_>,
     source: RunSource,
     script: Option<&Script>,
+    system: Option<&Path>,
     run: &dyn Fn(&Recording) -> Result<RunEnd, SystemError>,
 ) -> Result<Verdict, ToolError> {
     let Invocation { arguments, mode, reporter, resident, .. } = invocation;
@@ -301,7 +326,7 @@ fn recorded(
         let attempt = || "watch the parent `master test`".to_owned();
         follow_parent(reporter.request.parent).map_err(SystemError::while_trying(attempt))?;
     }
-    let system = system_file(arguments.parameters.system.as_deref())?;
+    let system = system.map(SystemFile::find).transpose()?;
     // Built-in nodes start no processes.
     let orphans = if arguments.in_process || resident.is_some() { None } else { Some(Orphans::adopt()?) };
     // The signal handlers come before the temporary directory, so that a signal does not leave it behind.

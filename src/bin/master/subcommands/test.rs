@@ -22,9 +22,8 @@ use splitbrain_os::workers;
 use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
-use crate::arguments::{Format, TestArguments, time_value};
+use crate::arguments::{Format, TestArguments, system_option, time_value};
 use crate::shared::golden_mode::mode;
-use crate::shared::input::system_file;
 use crate::shared::output::{print, tell};
 use crate::shared::repeat::limit_options;
 
@@ -36,7 +35,8 @@ pub fn test(mut arguments: TestArguments) -> Result<Verdict, ToolError> {
     project::enter_project(&mut arguments)?;
     let arguments = &arguments;
     let mode = mode(arguments.accept)?;
-    let suite = suite(arguments, mode, system_file(arguments.system.as_deref())?);
+    let system = system_option(arguments.system.as_deref(), arguments.protocol.is_some());
+    let suite = suite(arguments, mode, SystemFile::chosen_by(system.as_deref())?);
     if arguments.list {
         return list(&suite.selection, arguments.format);
     }

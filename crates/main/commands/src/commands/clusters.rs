@@ -17,6 +17,7 @@ use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, LeaderUse, Statement, SystemNeed};
 use crate::commands::settings::ProtocolChoice;
+use crate::commands::setup::form_cluster;
 use crate::execution::await_consoles;
 use crate::placeholders::check_placeholder_spelling;
 use crate::readiness::await_startup;
@@ -235,6 +236,7 @@ impl Command for Cluster {
         // Clients start after the servers have answered `init`: the answer may contain the consistency model, which
         // decides how clients use servers.
         await_startup(experiment, self.time)?;
+        form_cluster(experiment, &servers, self.time)?;
         if self.timeout.is_some() && servers.iter().any(|server| experiment.cluster().runs_foreign_program(*server)) {
             let message =
                 "`timeout` reaches only servers that use the node protocol; remove it, and configure your program";
@@ -316,11 +318,12 @@ impl Command for StartNodes {
             experiment.system_mut().add_server(server);
         }
         experiment.system_mut().prepare_nodes(&servers)?;
-        for server in servers {
+        for &server in &servers {
             experiment.start(server)?;
             await_consoles(experiment)?;
         }
-        await_startup(experiment, None)
+        await_startup(experiment, None)?;
+        form_cluster(experiment, &servers, None)
     }
 
     fn prepare(&self, settings: &mut Settings) {

@@ -3,8 +3,8 @@
 use splitbrain_core::base::NodeName;
 use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::store::Operation;
-use splitbrain_orchestrator::{ConsoleDescription, ConsoleLine, RunError, StartLine, SystemPart};
-use splitbrain_script::{Choice, Choices, CommandInfo, Diagnostic, Duration, SourceSpan, Text, arguments};
+use splitbrain_orchestrator::{ConsoleDescription, ConsoleLine, RunError, StartKind, StartLine, SystemPart};
+use splitbrain_script::{Choice, Choices, CommandInfo, Count, Diagnostic, Duration, SourceSpan, Text, arguments};
 use splitbrain_system::{Settings, fill_in_pattern};
 
 use crate::command::{Command, CommandFacts, Statement};
@@ -12,7 +12,7 @@ use crate::state::Experiment;
 
 arguments! {
     /// `console PART "LINE" [ok="REGEX"] [entry="REGEX"] [missing="REGEX"] [mismatch="REGEX"] [refused="REGEX"]
-    /// [unknown="REGEX"] [within=DURATION] [at=servers|clients]`
+    /// [unknown="REGEX"] [within=DURATION] [responses=N] [at=servers|clients] [after=join|restart]`
     pub struct DescribeConsole {
         part: PartChoice,
         line: Text,
@@ -23,7 +23,9 @@ arguments! {
         refused: Option<Text> => key_and_name("refused", "REGEX"),
         unknown: Option<Text> => key_and_name("unknown", "REGEX"),
         within: Option<Duration> => key_and_name("within", "DURATION"),
+        responses: Option<Count> => key_and_name("responses", "N"),
         at: Option<StartTargets> => key_and_name("at", "CONSOLE"),
+        after: Option<StartKindChoice> => key_and_name("after", "START"),
     }
 }
 
@@ -67,6 +69,17 @@ impl Choices for StartTargets {
     }
 }
 
+/// The words for a [`StartKind`].
+pub struct StartKindChoice;
+
+impl Choices for StartKindChoice {
+    type Chosen = StartKind;
+
+    fn choices() -> Vec<Choice<StartKind>> {
+        vec![Choice::word("join", StartKind::First), Choice::word("restart", StartKind::Restart)]
+    }
+}
+
 /// What the `console` line of a part consists of.
 pub struct LineForm {
     placeholders: &'static [&'static str],
@@ -76,27 +89,31 @@ pub struct LineForm {
 }
 
 impl LineForm {
-    const START: Self =
-        Self { placeholders: &[], required: &[], optional: &["at"], example: r#"console start "connect" at=clients"# };
+    const START: Self = Self {
+        placeholders: &[],
+        required: &[],
+        optional: &["at", "after", "ok", "within"],
+        example: r#"console start "connect" at=clients"#,
+    };
 
     pub fn of(part: SystemPart) -> Self {
         match part {
             SystemPart::Put => Self {
                 placeholders: &["{key}", "{value}"],
                 required: &["ok"],
-                optional: &["refused", "unknown", "within"],
+                optional: &["refused", "unknown", "within", "responses"],
                 example: r#"console put "put {key} {value}" ok="^success""#,
             },
             SystemPart::Get => Self {
                 placeholders: &["{key}"],
                 required: &["ok", "missing"],
-                optional: &["refused", "unknown", "within"],
+                optional: &["refused", "unknown", "within", "responses"],
                 example: r#"console get "get {key}" ok="value: (.*)" missing="no such key""#,
             },
             SystemPart::Cas => Self {
                 placeholders: &["{key}", "{from}", "{to}"],
                 required: &["ok", "mismatch"],
-                optional: &["missing", "refused", "unknown", "within"],
+                optional: &["missing", "refused", "unknown", "within", "responses"],
                 example: r#"console cas "cas {key} {from} {to}" ok="^success" mismatch="other value""#,
             },
             SystemPart::Store => Self {
@@ -132,16 +149,20 @@ impl DescribeConsole {
             refused: self.refused.clone(),
             unknown: self.unknown.clone(),
             within: self.within,
+            repeats: self.responses.map_or(0, |count| count.saturating_sub(1)),
         }
     }
 
     fn description(&self) -> ConsoleDescription {
         match self.part {
             PartChoice::Part(part) => ConsoleDescription::Part(part, self.console_line()),
-            PartChoice::Start => {
-                let is_for_clients = self.at == Some(StartTargets::Clients);
-                ConsoleDescription::Start(StartLine { text: self.line.clone(), is_for_clients })
-            }
+            PartChoice::Start => ConsoleDescription::Start(StartLine {
+                text: self.line.clone(),
+                is_for_clients: self.at == Some(StartTargets::Clients),
+                after: self.after,
+                ok: self.ok.clone(),
+                within: self.within,
+            }),
         }
     }
 
@@ -165,7 +186,12 @@ impl DescribeConsole {
         if let Some(placeholder) = form.placeholders.iter().find(|placeholder| !self.line.contains(**placeholder)) {
             return Some(format!("the line of `console {part}` must contain `{placeholder}`"));
         }
-        let others = [("within", self.within.is_some()), ("at", self.at.is_some())];
+        let others = [
+            ("within", self.within.is_some()),
+            ("responses", self.responses.is_some()),
+            ("at", self.at.is_some()),
+            ("after", self.after.is_some()),
+        ];
         let mut options = self.patterns().map(|(key, pattern)| (key, pattern.is_some())).into_iter().chain(others);
         let applies = |key| form.required.contains(&key) || form.optional.contains(&key);
         if let Some((key, _)) = options.find(|(key, is_given)| *is_given && !applies(*key)) {
@@ -213,12 +239,15 @@ impl Command for DescribeConsole {
                       value. `missing` matches if the key has no value, and `mismatch` if `cas` has found another one. \
                       `refused` says that the operation had no effect, so it is tried again. `unknown` says that the \
                       program has given up. An operation that has timed out keeps waiting for its response. If the program \
-                      may never respond, `within` says after how long no response comes anymore.\n\n\
+                      may never respond, `within` says after how long no response comes anymore. `responses` is the \
+                      number of responses to each operation, if that is more than one; the first counts.\n\n\
                       For `store` and `chain`, each match of `entry` is one key with its value, or one block. Only its \
                       groups count, so leave timestamps and nonces outside them. With `ok`, the response is complete only \
                       once that has matched. For `leader`, `ok` matches only the leader's response.\n\n\
                       `start` types LINE at each server, or with `at=clients` at each client, after the command that has \
-                      started or restarted it. There may be several such lines. `{id}` and `{name}` expand in all lines \
+                      started or restarted it. There may be several such lines. `after` limits one to the first start of a \
+                      node, or to its restarts. With `ok`, the script waits for that response, for the time of `within` or \
+                      of an operation. `{id}` and `{name}` expand in all lines \
                       and patterns. See `master help manual system-files`.",
             example: "console put \"put {key} {value}\" ok=\"^success\"",
             describes_system: true,

@@ -9,6 +9,7 @@ use splitbrain_system::{CommandEnd, CommandSpec, EndedCommand, Inspected, Sample
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::commands::programs::{not_found, run_at};
+use crate::http_check::check_http_request;
 use crate::placeholders::check_placeholder_spelling;
 use crate::roles::resolve_option;
 use crate::state::Experiment;
@@ -26,7 +27,7 @@ impl Command for FindLeader {
             details: "Whenever the script refers to the leader, COMMAND runs on each running server. COMMAND must exit \
                       with code 0 on the leader and with a nonzero code on the other servers. Placeholders such as \
                       `{name}` and `{address}` refer to the server, as in `run`. The word `adapter` in place of COMMAND \
-                      asks the adapter. Servers with a `gateway` need no `role`.\n\n\
+                      asks the adapter, and an HTTP request must succeed only on the leader. Servers with a `gateway` need no `role`.\n\n\
                       `of=db` limits COMMAND, the predefined partitions, and all roles except `all` and `random` to \
                       these servers, until the next `role`. A script with several services needs it for these.",
             example: "role \"sh -c 'redis-cli role | grep -q master'\"",
@@ -42,7 +43,7 @@ impl Command for FindLeader {
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        check_placeholder_spelling(&self.command, place)
+        check_http_request("role", &self.command, place).or_else(|| check_placeholder_spelling(&self.command, place))
     }
 
     fn facts(&self) -> CommandFacts<'_> {
@@ -105,7 +106,11 @@ fn run_at_each(experiment: &mut Experiment, servers: &[NodeName], command: &[Str
         if !can_be_asked(experiment, server) {
             continue;
         }
-        let spec = CommandSpec { words: command, kind: CommandKind::Plain, limit: limits::COMMAND };
+        let kind = CommandKind::Plain.or_request_in(command);
+        if kind == CommandKind::HttpRequest {
+            experiment.system().require_supervisor(server, "send an HTTP request to")?;
+        }
+        let spec = CommandSpec { words: command, kind, limit: limits::COMMAND };
         let ended = run_at(experiment, server, spec)?;
         if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
             experiment.report(not_found(&command.join(" ")))?;

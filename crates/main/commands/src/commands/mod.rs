@@ -8,6 +8,7 @@
 //! 3. List the type in [`TABLE`]. The command then has help, completion and a YAML form.
 //! 4. Demonstrate it in a script with a golden file, and name that script in `info`.
 
+pub(super) mod checkup;
 mod clients;
 pub(super) mod clusters;
 pub(super) mod concurrency;
@@ -40,6 +41,7 @@ mod server_names;
 mod servers;
 mod services;
 mod settings;
+mod setup;
 mod snapshots;
 mod stabilization;
 pub(super) mod stalls;

@@ -18,11 +18,12 @@ use std::sync::Arc;
 use splitbrain_core::base::NamedServices;
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
+use splitbrain_core::http_request::HttpRequest;
 use splitbrain_core::node_options::{ConsoleKind, NodeOptions};
 use splitbrain_core::wire::program_disk::DiskModel;
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{
-    Choice, Choices, CommandInfo, CommandLine, CommandLineOrEmpty, Consoles, Diagnostic, Duration, LineReader,
+    Choice, Choices, CommandInfo, CommandLine, CommandLineOrEmpty, Consoles, Count, Diagnostic, Duration, LineReader,
     OutsideServices, Port, SourceSpan, Text, Variables, arguments,
 };
 use splitbrain_system::Settings;
@@ -68,7 +69,11 @@ arguments! {
         volumes: Option<CommandLine> => key_and_name("volumes", "[SOURCE:]PATH..."),
         store: Option<CommandLine> => key_and_name("store", "COMMAND"),
         chain: Option<CommandLine> => key_and_name("chain", "COMMAND"),
-        cas: Option<YesOrNo> => key_and_name("cas", "CAS"),
+        cas: Option<CommandLine> => key_and_name("cas", "COMMAND"),
+        missing: Option<Text> => key_and_name("missing", "REGEX"),
+        mismatch: Option<Text> => key_and_name("mismatch", "REGEX"),
+        servers: Option<Count> => key_and_name("servers", "N"),
+        setup: Option<CommandLine> => key_and_name("setup", "COMMAND"),
         refused: Option<Text> => key_and_name("refused", "REGEX"),
         timeout: Option<Duration> => key_and_name("timeout", "TIMEOUT"),
         cost: Option<Duration> => key_and_name("cost", "COST"),
@@ -187,6 +192,10 @@ impl RunProgram {
             ("restart", self.restart.is_some(), &[Network]),
             ("store", self.store.is_some(), &[Network]),
             ("chain", self.chain.is_some(), &[Network]),
+            ("cas", self.cas_command().is_some(), &[Network]),
+            ("missing", self.missing.is_some(), &[Network]),
+            ("mismatch", self.mismatch.is_some(), &[Network]),
+            ("setup", self.setup.is_some(), &[Network]),
             ("refused", self.refused.is_some(), &[Network]),
             ("timeout", self.timeout.is_some(), &[Network]),
             ("cost", self.cost.is_some(), &[Supervisor]),
@@ -197,7 +206,27 @@ impl RunProgram {
                 requirements.extend(needed.iter().map(|requirement| (option, *requirement)));
             }
         }
+        let requests = self.system_commands().filter(|(_, words)| HttpRequest::is_meant_by(words));
+        requirements.extend(requests.map(|(option, _)| (option, Supervisor)));
         requirements
+    }
+
+    /// Returns the option `cas`, unless it only says whether the servers have that operation.
+    fn cas_command(&self) -> Option<&Vec<String>> {
+        self.cas.as_ref().filter(|words| *words != &["yes"] && *words != &["no"])
+    }
+
+    /// Returns the given options that take a command or an HTTP request.
+    fn system_commands(&self) -> impl Iterator<Item = (&'static str, &Vec<String>)> {
+        let options = [
+            ("read", self.read.as_ref()),
+            ("write", self.write.as_ref()),
+            ("cas", self.cas_command()),
+            ("store", self.store.as_ref()),
+            ("chain", self.chain.as_ref()),
+            ("setup", self.setup.as_ref()),
+        ];
+        options.into_iter().filter_map(|(option, words)| Some((option, words?)))
     }
 
     fn spec(&self) -> NodeSpec {
@@ -221,11 +250,13 @@ impl RunProgram {
             ready: self.ready.clone(),
             outside: self.outside.clone().unwrap_or_default(),
             access: self.access(),
-            lacks_cas: self.cas == Some(false),
+            lacks_cas: self.cas.as_ref().is_some_and(|words| words == &["no"]),
             refusal: self.refused.clone(),
             operation_limit: self.timeout,
             store: self.store.as_deref().map(DumpSource::of),
             chain: self.chain.as_deref().map(DumpSource::of),
+            servers: self.servers,
+            setup: self.setup.clone(),
             consoles: BTreeMap::new(),
             start_lines: Vec::new(),
             names: self.names.iter().flat_map(|names| names.split_whitespace()).map(str::to_owned).collect(),
@@ -247,7 +278,13 @@ impl RunProgram {
         if let Some(gateway) = self.gateway {
             Some(Access::Gateway(gateway, gateway.port()))
         } else if let (Some(read), Some(write)) = (self.read.clone(), self.write.clone()) {
-            Some(Access::Commands(ClientCommands { read, write }))
+            Some(Access::Commands(ClientCommands {
+                read,
+                write,
+                cas: self.cas_command().cloned(),
+                missing: self.missing.clone(),
+                mismatch: self.mismatch.clone(),
+            }))
         } else {
             self.adapter.clone().map(Access::Adapter)
         }
@@ -333,6 +370,11 @@ impl Command for RunProgram {
                       servers have no compare-and-set. `timeout` limits each operation and each such command (10s by \
                       default). A write is sent again only if it was refused, and `refused` matches the error messages \
                       that say so; see `master help manual system-files`.\n\n\
+                      `cas` can also name a command, with `{key}`, `{from}` and `{to}`. `mismatch` matches its response \
+                      if the key has another value, and `missing` that of `read` or `cas` if the key has none. `setup` \
+                      names a command that forms the cluster: `cluster` repeats it at its first server until it \
+                      succeeds. In place of a command, all these options accept an HTTP request to the server, such as \
+                      `GET http://{name}:8080/kv/{key}`. `servers` says that the program works only with N servers.\n\n\
                       `cost` gives each clock read and syscall a duration in virtual time, such as 100us. Use it for a \
                       program that divides by the time that its work took, or to slow down a miner.\n\n\
                       The `adapter` option connects `put`, `get`, `cas` and any workload to the servers: it names a \

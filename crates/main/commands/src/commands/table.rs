@@ -5,8 +5,8 @@ use std::sync::{Arc, LazyLock};
 use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic};
 
 use super::{
-    clients, clusters, concurrency, connections, consensus, console_lines, consoles, crashes, delays, disks, drive,
-    expectations, expected_results, fault_periods, health, intercepts, leaders, links, load, messages, networks,
+    checkup, clients, clusters, concurrency, connections, consensus, console_lines, consoles, crashes, delays, disks,
+    drive, expectations, expected_results, fault_periods, health, intercepts, leaders, links, load, messages, networks,
     operations, partitions, pauses, programs, resets, run, server_names, servers, services, settings, snapshots,
     stabilization, stalls, stops, time, verification, workloads,
 };
@@ -58,6 +58,7 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<workloads::CallServer>(Topic::Clients),
         entry::<workloads::BeginWorkload>(Topic::Clients),
         entry::<load::SetLoad>(Topic::Clients),
+        entry::<checkup::Checkup>(Topic::Checks),
         entry::<health::AddHealthCheck>(Topic::Checks),
         entry::<load::ProbeService>(Topic::Checks),
         entry::<workloads::Require>(Topic::Checks),

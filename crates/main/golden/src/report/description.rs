@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use splitbrain_core::base::limits::UNREFERENCED_SHOWN;
 use splitbrain_core::base::{Shard, ShellCommand, Verdict, counted, shell_word};
 
+use crate::case::TestedServers;
 use crate::cause::cause;
 use crate::difference::{DiffSide, visible, visible_text};
 use crate::divergence::Section;
@@ -163,6 +164,14 @@ pub(super) fn totals(summary: &Summary) -> String {
     format!("{}{cases}: {}", counted(*scripts as u64, "script"), parts.join(", "))
 }
 
+fn subject_in_words(subject: &TestedServers) -> String {
+    match subject {
+        TestedServers::System(path) => visible(&path.display().to_string()),
+        TestedServers::OwnProgram => "the programs of `run` lines".to_owned(),
+        TestedServers::BuiltIn => "the built-in servers".to_owned(),
+    }
+}
+
 /// Returns what the verdict of a suite rests on: `based on: 5 checks held; 3 golden files compared; 2 cases run`.
 pub(super) fn basis(summary: &Summary) -> String {
     let mut line = format!("based on: {}; {}", summary.basis, counted(summary.cases_run() as u64, "case"));
@@ -170,6 +179,10 @@ pub(super) fn basis(summary: &Summary) -> String {
         line += &format!(" and {}", counted(summary.extra_seeds, "extra seed"));
     }
     line += " run";
+    let subjects: Vec<_> = summary.subjects.iter().map(subject_in_words).collect();
+    if !subjects.is_empty() {
+        line += &format!(" on {}", subjects.join(" and "));
+    }
     if summary.without_transcript > 0 {
         line += &format!("; {NO_TRANSCRIPT} in {}", counted(summary.without_transcript as u64, "case"));
     }

@@ -33,6 +33,7 @@ impl SimulatedCluster {
             let order = match kind {
                 CommandKind::Plain => SupervisorOrder::Execute { number, words, errors_apart: false },
                 CommandKind::Query => SupervisorOrder::Execute { number, words, errors_apart: true },
+                CommandKind::HttpRequest => SupervisorOrder::Fetch { number, words },
                 CommandKind::Driver => SupervisorOrder::Drive { number, words },
             };
             self.order(name, &order)?;

@@ -11,7 +11,7 @@ use splitbrain_container::{
 };
 use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
 use splitbrain_core::base::{NodeName, SystemError};
-use splitbrain_core::gateway::{Access, ClientCommands};
+use splitbrain_core::gateway::Access;
 use splitbrain_core::run_directory::remove_tree;
 use splitbrain_orchestrator::{
     Host, LineCapture, NodeSpec, Ports, ReadinessProbe, ReadinessSigns, Runtime, WorkingDirectory,
@@ -104,9 +104,11 @@ impl Processes {
                 Some(Access::Gateway(*gateway, own_port.unwrap_or(*port)))
             }
             Some(Access::Commands(commands)) if name.is_server() => {
-                let read = commands.read.iter().map(fill_in).collect();
-                let write = commands.write.iter().map(fill_in).collect();
-                Some(Access::Commands(ClientCommands { read, write }))
+                let mut commands = commands.clone();
+                for word in commands.commands_mut().flatten() {
+                    *word = fill_in(word);
+                }
+                Some(Access::Commands(commands))
             }
             Some(Access::Gateway(..) | Access::Commands(_)) | None => None,
         }

@@ -20,7 +20,9 @@ impl PartialEq for OutputPattern {
 impl Eq for OutputPattern {}
 
 impl OutputPattern {
-    pub(super) fn as_str(&self) -> &str {
+    /// Returns the text of the expression.
+    #[must_use]
+    pub fn as_str(&self) -> &str {
         &self.text
     }
 }

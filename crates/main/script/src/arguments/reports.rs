@@ -327,9 +327,7 @@ impl ArgumentReader<'_> {
             WordError::MissingComma => ("missing comma between two arguments", "expected a comma before this"),
             WordError::MissingQuote => ("the closing quote is missing", "the string starts here"),
             WordError::MissingSpace => ("a space must follow the closing quote", "add a space before this"),
-            WordError::UnknownEscape => {
-                ("only \\\" and \\\\ may follow a backslash in quotes", "write \\\\ for a backslash")
-            }
+            WordError::UnknownEscape => ("quotes have no escapes but \\\" and \\\\", "write \\\\ for a backslash"),
             WordError::Mark(mark) => return self.report_mark(*mark, range),
             WordError::Literal(error) => {
                 return self.report(range, |_, place| {

@@ -33,6 +33,9 @@ use crate::table::{Statement, Table};
 /// The longest file with directives, or included file. Its lines are all kept in memory, as those of YAML are.
 const MAX_TEMPLATE_BYTES: usize = limits::YAML_BYTES;
 
+/// The name of an option of `run`, and of the parameter that it sets.
+const SERVERS: &str = "servers";
+
 const INCLUDE_HELP: &str = "name a script, by a path relative to the including file";
 
 /// An `include` that reads another file because its script is on standard input.
@@ -350,6 +353,11 @@ impl<A> Expander<A> {
         let is_included_again = is_included && earlier == Some(&here);
         if self.bindings.values.contains_key(name) && !is_included_again {
             let (this_file, _) = &here;
+            // A system file comes first, and knows best what its servers need.
+            let is_system = |file: &str| self.main.source.system.as_deref() == Some(Path::new(file));
+            if values.len() == 1 && !is_system(this_file) && earlier.is_some_and(|(file, _)| is_system(file)) {
+                return Ok(());
+            }
             if is_included && earlier.is_none_or(|(file, _)| file != this_file) {
                 return self.check_override(name, &values[0], place);
             }
@@ -489,7 +497,9 @@ impl<A> Expander<A> {
         self.expand_file(&inner, errors)?;
         self.open_files.pop();
         if self.parser.diagnostics.count() == 0 {
-            self.check_system(path, place)?;
+            let first_line = self.origins.add(&inner, FIRST_LINE);
+            self.check_system(path, first_line)?;
+            self.declare_cluster_size(&inner)?;
         }
         for statement in &mut self.statements {
             Arc::get_mut(&mut statement.parsed).expect("expanded lines share nothing").is_of_system = true;
@@ -498,6 +508,17 @@ impl<A> Expander<A> {
         let source = &frame.file.source;
         self.parser.known.has_parameters = has_directives(self.parser.table, source);
         Ok(())
+    }
+
+    /// Makes the option `servers` of a system's `run` line the value of the parameter of that name.
+    fn declare_cluster_size(&mut self, system: &ExpansionFrame) -> Expanded {
+        let Some(run) = self.statements.iter().rfind(|statement| statement.command.name == RUN) else { return Ok(()) };
+        match run.option(SERVERS) {
+            Some(size) if !self.declarations.contains_key(SERVERS) => {
+                self.declare(system, SERVERS, &[size.to_owned()], run.place)
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Refuses a system file that does more than describe a system, or less.

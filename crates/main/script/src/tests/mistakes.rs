@@ -301,7 +301,7 @@ fn unterminated_string_is_rejected() {
 #[test]
 fn invalid_escape_is_rejected() {
     insta::assert_snapshot!(reading("run \"a\\nb\""), @r#"
-    error: only \" and \\ may follow a backslash in quotes
+    error: quotes have no escapes but \" and \\
      --> a.txt:1:7
       |
     1 | run "a\nb"

@@ -45,6 +45,10 @@ impl Attempt {
         resend.into_iter().chain(self.gives_up_at).min()
     }
 
+    pub fn has_response(&self) -> bool {
+        matches!(self.state, AttemptState::ResponseArrived(_))
+    }
+
     /// Notes what has become of a message, unless that belongs to an earlier attempt.
     pub fn note(&mut self, news: RelayNews, now: Time) {
         self.state = match news {

@@ -2,18 +2,23 @@
 //!
 //! A printed line answers the oldest open operation of its console that has a pattern for it. An operation that has
 //! timed out stays open, unless the option `within` ends it. Otherwise its late `success` would acknowledge a later
-//! write.
+//! write. For the same reason, an operation with several responses stays open until it has all of them.
 
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::{Incarnation, NodeName, Time};
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
 use splitbrain_orchestrator::{ConsoleLine, RunError, SimulatedCluster};
 use splitbrain_script::OutputPattern;
 
+use crate::inspection::quoted;
 use crate::sessions::outcomes::AttemptEnd;
+
+/// How many of the last lines that matched no pattern a timeout shows.
+const UNMATCHED_LINES: usize = 3;
 
 /// The operations that were typed at each node.
 #[derive(Default)]
@@ -25,19 +30,28 @@ struct ConsoleDialogs {
     incarnation: Option<Incarnation>,
     /// The offset of the first line of output that was not examined.
     offset: usize,
-    /// Those without a response, the oldest first.
+    /// Those that expect a response, the oldest first.
     open: Vec<Dialog>,
     responses: BTreeMap<u64, ConsoleResponse>,
+    /// The last one that has all its responses.
+    closed: Option<Dialog>,
+    /// Whether a further response to such an operation has been reported.
+    has_surplus: bool,
 }
 
 struct Dialog {
     number: u64,
+    typed: String,
+    /// How many responses it expects after the next one.
+    repeats: u64,
     /// The patterns in the order in which they are tried.
     patterns: Vec<(Meaning, OutputPattern)>,
     /// When its response can no longer come.
     expires_at: Option<Time>,
     /// The last line that would have answered it, and has answered an earlier operation.
     missed_line: Option<String>,
+    /// The last lines since it was typed that have answered nothing.
+    unmatched: Vec<String>,
 }
 
 /// What a line says about an operation.
@@ -75,13 +89,13 @@ impl Dialogs {
             *dialogs = ConsoleDialogs { incarnation, ..ConsoleDialogs::default() };
         }
         dialogs.read(cluster, node)?;
-        let text = fill_in(&line.text, operation, str::to_owned);
-        let offset = cluster.type_query(node, &text)?;
+        let dialog = Dialog::new(number, line, operation);
+        let offset = cluster.type_query(node, &dialog.typed)?;
         if dialogs.open.is_empty() {
             dialogs.offset = offset;
         }
         let expires_at = line.within.map(|span| cluster.now() + span);
-        dialogs.open.push(Dialog { expires_at, ..Dialog::new(number, line, operation) });
+        dialogs.open.push(Dialog { expires_at, ..dialog });
         dialogs.forget_expired(cluster.now());
         Ok(())
     }
@@ -102,9 +116,28 @@ impl Dialogs {
         Ok(dialogs.responses.get(&number).cloned())
     }
 
-    /// Returns a line that would have answered an operation, if an earlier one had not been waiting for it.
-    pub fn missed_line(&self, node: NodeName, number: u64) -> Option<&str> {
-        self.0.get(&node)?.open.iter().find(|dialog| dialog.number == number)?.missed_line.as_deref()
+    /// Says what a program has done in place of responding, if the operation was typed at it.
+    pub fn describe_unanswered(&self, node: NodeName, number: u64, limit: Span) -> Option<String> {
+        let dialog = self.0.get(&node)?.open.iter().find(|dialog| dialog.number == number)?;
+        if let Some(line) = &dialog.missed_line {
+            return Some(format!(
+                "printed `{}`, which counts as its response to an earlier line; if the program can leave a line \
+                 unanswered, give `console` the option `unknown` or `within`",
+                quoted(line)
+            ));
+        }
+        let typed = quoted(&dialog.typed);
+        let if_slow = "if it is only slow, give `run` a longer `timeout`";
+        if dialog.unmatched.is_empty() {
+            return Some(format!("printed no line within {limit} after `{typed}`; {if_slow}"));
+        }
+        let lines: Vec<_> = dialog.unmatched.iter().map(|line| format!("`{}`", quoted(line))).collect();
+        let patterns: Vec<_> = dialog.patterns.iter().map(|(_, pattern)| format!("`{}`", pattern.as_str())).collect();
+        Some(format!(
+            "printed {} after `{typed}`, but no line that matches {} within {limit}; {if_slow}",
+            lines.join(", "),
+            patterns.join(" or ")
+        ))
     }
 }
 
@@ -112,16 +145,36 @@ impl ConsoleDialogs {
     /// Examines the complete lines that the program has printed since the last call.
     fn read(&mut self, cluster: &mut SimulatedCluster, node: NodeName) -> Result<(), RunError> {
         let Some(output) = cluster.console_output(node)? else { return Ok(()) };
-        if self.open.is_empty() {
+        if self.open.is_empty() && self.closed.is_none() {
             return Ok(());
         }
         let new = output.since(self.offset);
         let Some((complete, rest)) = new.text.rsplit_once('\n') else { return Ok(()) };
         self.offset = new.end - rest.len();
-        for line in complete.lines() {
-            self.examine(output.without_prompts(line));
+        let mut surplus = None;
+        for line in complete.lines().map(|line| output.without_prompts(line)) {
+            if !self.examine(line) && surplus.is_none() {
+                surplus = self.note_surplus(node, line);
+            }
+        }
+        if let Some(finding) = surplus {
+            cluster.defer_gap(finding);
         }
         Ok(())
+    }
+
+    /// Returns a note for the first line that repeats a response. The next such line may count for a later operation.
+    fn note_surplus(&mut self, node: NodeName, line: &str) -> Option<Finding> {
+        let closed = self.closed.as_ref().filter(|_| !self.has_surplus)?;
+        closed.response_in(line)?;
+        self.has_surplus = true;
+        let message = format!(
+            "{node} printed a second response to `{}`: `{}`; such a line can count for the next operation, so give \
+             `console` their number, as in `responses=2`, or a stricter pattern",
+            quoted(&closed.typed),
+            quoted(line)
+        );
+        Some(Finding::new(Code::SurplusResponse, message))
     }
 
     /// The newest operation stays, because no later one could take its response.
@@ -130,15 +183,26 @@ impl ConsoleDialogs {
         self.open.retain(|dialog| Some(dialog.number) == newest || dialog.expires_at.is_none_or(|time| now < time));
     }
 
-    fn examine(&mut self, line: &str) {
+    /// Returns whether a line answers an operation.
+    fn examine(&mut self, line: &str) -> bool {
         let mut open = self.open.iter().enumerate();
-        if let Some((index, response)) = open.find_map(|(index, dialog)| Some((index, dialog.response_in(line)?))) {
-            let dialog = self.open.remove(index);
-            self.responses.insert(dialog.number, response);
-            for later in self.open[index..].iter_mut().filter(|later| later.response_in(line).is_some()) {
-                later.missed_line = Some(line.to_owned());
+        let Some((index, response)) = open.find_map(|(index, dialog)| Some((index, dialog.response_in(line)?))) else {
+            if let Some(newest) = self.open.last_mut().filter(|_| !line.trim().is_empty()) {
+                newest.unmatched.push(line.to_owned());
+                newest.unmatched.drain(..newest.unmatched.len().saturating_sub(UNMATCHED_LINES));
             }
+            return false;
+        };
+        for later in self.open[index + 1..].iter_mut().filter(|later| later.response_in(line).is_some()) {
+            later.missed_line = Some(line.to_owned());
         }
+        let dialog = &mut self.open[index];
+        self.responses.entry(dialog.number).or_insert(response);
+        match dialog.repeats.checked_sub(1) {
+            Some(fewer) => dialog.repeats = fewer,
+            None => self.closed = Some(self.open.remove(index)),
+        }
+        true
     }
 }
 
@@ -160,7 +224,16 @@ impl Dialog {
                 patterns.push((meaning, pattern));
             }
         }
-        Self { number, patterns, expires_at: None, missed_line: None }
+        let typed = operation.fill_in(&line.text, str::to_owned);
+        Self {
+            number,
+            typed,
+            repeats: line.repeats,
+            patterns,
+            expires_at: None,
+            missed_line: None,
+            unmatched: Vec::new(),
+        }
     }
 
     fn response_in(&self, line: &str) -> Option<ConsoleResponse> {
@@ -190,28 +263,7 @@ impl ConsoleResponse {
 
 /// Compiles a pattern of `console`, in which the placeholders of an operation match its key and values.
 pub fn fill_in_pattern(text: &str, operation: &Operation) -> Result<OutputPattern, String> {
-    OutputPattern::new(&fill_in(text, operation, OutputPattern::escape))
-}
-
-/// Replaces the placeholders of an operation. What is inserted is not searched again.
-fn fill_in(template: &str, operation: &Operation, escape: fn(&str) -> String) -> String {
-    let values = match operation {
-        Operation::Get { key } => vec![("{key}", key)],
-        Operation::Put { key, value } => vec![("{key}", key), ("{value}", value)],
-        Operation::Cas { key, from, to } => vec![("{key}", key), ("{from}", from), ("{to}", to)],
-    };
-    let mut text = String::new();
-    let mut rest = template;
-    while let Some(character) = rest.chars().next() {
-        if let Some((name, value)) = values.iter().find(|(name, _)| rest.starts_with(name)) {
-            text += &escape(&value.to_string());
-            rest = &rest[name.len()..];
-        } else {
-            text.push(character);
-            rest = &rest[character.len_utf8()..];
-        }
-    }
-    text
+    OutputPattern::new(&operation.fill_in(text, OutputPattern::escape))
 }
 
 #[cfg(test)]
@@ -246,7 +298,7 @@ mod tests {
 
     #[test]
     fn keys_and_values_stay_text() {
-        assert_eq!(fill_in("put {key} {value} {to}", &put("{value}é"), str::to_owned), "put {value}é 1 {to}");
+        assert_eq!(put("{value}é").fill_in("put {key} {value} {to}", str::to_owned), "put {value}é 1 {to}");
         assert!(!fill_in_pattern("^{key}$", &put("a.")).unwrap().is_match("ab"));
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value as Json;
+use serde_json::{Map, Value as Json};
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_orchestrator::ShownBlock;
@@ -12,7 +12,9 @@ use crate::inspection::quoted;
 /// What a server has replied to a question about its state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Reply {
-    /// The lines of a command, with one field each, or the matches of a pattern, with a field for each group.
+    /// The output of a command.
+    Output(String),
+    /// The matches of a pattern, with a field for each group.
     Entries(Vec<Vec<String>>),
     /// The `inspect_ok` of a gateway or an adapter.
     Body(Json),
@@ -28,14 +30,14 @@ pub struct SampledRole {
 }
 
 impl Reply {
-    /// Returns the entries of a command's output. Blank lines are none.
-    pub fn of_lines(output: &str) -> Self {
-        let lines = output.lines().filter(|line| !line.trim().is_empty());
-        Self::Entries(lines.map(|line| vec![line.to_owned()]).collect())
-    }
-
     pub fn into_store(self) -> Result<Vec<(Value, Value)>, String> {
         let store: Vec<_> = match self {
+            Self::Output(output) => match serde_json::from_str::<Map<String, Json>>(&output) {
+                Ok(object) => {
+                    object.iter().map(|(key, value)| (Value::text(key), Value::text(&text_of(value)))).collect()
+                }
+                Err(_) => entry_lines(&output).map(entry_in).collect(),
+            },
             Self::Entries(entries) => entries.iter().map(|fields| key_and_value(fields)).collect(),
             Self::Body(body) => list_in(&body, "store")?.iter().map(pair_of).collect::<Result<_, _>>()?,
         };
@@ -50,6 +52,7 @@ impl Reply {
 
     pub fn into_chain(self) -> Result<Vec<ShownBlock>, String> {
         let texts: Vec<_> = match self {
+            Self::Output(output) => entry_lines(&output).map(|line| line.trim().to_owned()).collect(),
             Self::Entries(entries) => entries.iter().map(|fields| fields.join(" ").trim().to_owned()).collect(),
             Self::Body(body) => list_in(&body, "chain")?.iter().map(text_of).collect(),
         };
@@ -58,6 +61,7 @@ impl Reply {
 
     pub fn into_role(self) -> Result<SampledRole, String> {
         match self {
+            Self::Output(_) => unreachable!("the exit code of a command tells the role"),
             Self::Entries(matches) => {
                 let role = if matches.is_empty() { ServerRole::Follower } else { ServerRole::Leader };
                 Ok(SampledRole { role, term: None })
@@ -70,13 +74,20 @@ impl Reply {
     }
 }
 
+/// Blank lines are no entries.
+fn entry_lines(output: &str) -> impl Iterator<Item = &str> {
+    output.lines().filter(|line| !line.trim().is_empty())
+}
+
+fn entry_in(line: &str) -> (Value, Value) {
+    let (key, value) = split_line(line);
+    (Value::text(key), Value::text(value))
+}
+
 fn key_and_value(fields: &[String]) -> (Value, Value) {
     match fields {
         [] => (Value::text(""), Value::text("")),
-        [line] => {
-            let (key, value) = split_line(line);
-            (Value::text(key), Value::text(value))
-        }
+        [line] => entry_in(line),
         [key, values @ ..] => (Value::text(key), Value::text(&values.join(" "))),
     }
 }
@@ -124,6 +135,12 @@ mod tests {
         assert_eq!(split_line("a: b\t c"), ("a: b", " c"));
         assert_eq!(split_line("a==1"), ("a", "=1"));
         assert_eq!(split_line("a"), ("a", ""));
+    }
+
+    #[test]
+    fn a_json_object_is_a_store() {
+        let store = Reply::Output("{\"a:b\": \"1 2\",\n \"c\": 3}\n".to_owned()).into_store();
+        assert_eq!(store, Ok(vec![("a:b".into(), "1 2".into()), ("c".into(), "3".into())]));
     }
 
     #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time, limits};
 use splitbrain_core::gateway::Access;
+use splitbrain_core::wire::ErrorCode;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::supervisor::StatePart;
 use splitbrain_logs::last_output;
@@ -112,12 +113,17 @@ impl System {
         spec.source_of(part)
     }
 
+    /// Returns whether requests reach a server through a gateway.
+    pub fn has_gateway(&self, server: NodeName) -> bool {
+        self.cluster.spec_of(server).is_some_and(|spec| matches!(spec.access, Some(Access::Gateway(..))))
+    }
+
     fn ask(&mut self, server: NodeName, part: SystemPart) -> Result<Question, RunError> {
         match self.source_of(server, part) {
             Some(PartSource::Command(words)) => {
                 let words = words.to_vec();
                 let limit = self.settings.operation_limit();
-                let spec = CommandSpec { words: &words, kind: CommandKind::Query, limit };
+                let spec = CommandSpec { words: &words, kind: CommandKind::Query.or_request_in(&words), limit };
                 let ticket = self.start_command(server, spec)?;
                 Ok(Question::Command(ticket.expect("the server has a network")))
             }
@@ -166,7 +172,13 @@ impl System {
                 let answer = self.node_commands.take(*ticket).map(|ended| answer_of_command(&ended));
                 return Ok(answer.map(inspected));
             }
-            Question::Inspection(number) => self.cluster.take_inspection(server, *number).map(answer_in_body),
+            Question::Inspection(number) => match self.cluster.take_inspection(server, *number) {
+                // A gateway offers every part, but its server may lack the commands for one.
+                Some(body) if body["code"] == ErrorCode::NOT_SUPPORTED.0 && self.has_gateway(server) => {
+                    return Ok(Some(Inspected::NotShown));
+                }
+                body => body.map(answer_in_body),
+            },
             Question::Untyped(line) => {
                 if let Some(typed) = self.type_when_idle(server, line)? {
                     *question = Question::Typed(typed);
@@ -244,7 +256,8 @@ fn describe_silence(question: &Question, limit: Span) -> String {
 fn answer_of_command(ended: &EndedCommand) -> Answer {
     match ended.end {
         CommandEnd::Exited(0) if ended.is_truncated => Err(TOO_LONG.to_owned()),
-        CommandEnd::Exited(0) => Ok(Reply::of_lines(&without_sdk_banner(&ended.output))),
+        CommandEnd::Exited(0) => Ok(Reply::Output(without_sdk_banner(&ended.output).to_string())),
+        CommandEnd::Exited(_) if ended.is_request => Err(quoted(&ended.errors)),
         CommandEnd::Exited(code) => {
             let output = ended.output.clone() + &ended.errors;
             Err(format!("the command exited with code {code}{}", last_output(&output)))

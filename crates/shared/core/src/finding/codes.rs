@@ -198,6 +198,12 @@ codes! {
         CrashLoop = "crash-loop",
         /// A health check has not passed in time.
         Unhealthy = "unhealthy",
+        /// The command that forms the cluster has not succeeded in time.
+        SetupFailed = "setup-failed",
+        /// A program has not responded to a `console start` line.
+        StartUnanswered = "start-unanswered",
+        /// A part of a system does not work without faults.
+        CheckupFailed = "checkup-failed",
         /// A program has exited after a typed line.
         ExitAfterInput = "exit-after-input",
         /// An assertion in a program has failed.
@@ -353,6 +359,8 @@ codes! {
     Undecided, NoEffect, Script {
         /// `timeout=` does not reach these servers.
         TimeoutNotApplied = "timeout-not-applied",
+        /// The servers need longer to replace their leader than the script allows.
+        SlowFailover = "slow-failover",
         /// `intercept` cannot work with these nodes.
         InterceptImpossible = "intercept-impossible",
         /// The call that `intercept` waits for has not come.
@@ -753,6 +761,10 @@ codes! {
         WriteUncertain = "write-uncertain",
         /// A read has failed.
         ReadFailed = "read-failed",
+        /// The servers behind a gateway have no compare-and-set.
+        CasLeftOut = "cas-left-out",
+        /// A console has printed more responses than it had operations.
+        SurplusResponse = "surplus-response",
         /// A program has exited because of a disk fault.
         DiskExit = "disk-exit",
         /// A server joins during a partition, and is isolated.

@@ -81,6 +81,28 @@ impl Operation {
         }
     }
 
+    /// Replaces `{key}`, `{value}`, `{from}` and `{to}`, as far as the operation has them. What is inserted is not
+    /// searched again.
+    pub fn fill_in(&self, template: &str, escape: fn(&str) -> String) -> String {
+        let values = match self {
+            Self::Get { key } => vec![("{key}", key)],
+            Self::Put { key, value } => vec![("{key}", key), ("{value}", value)],
+            Self::Cas { key, from, to } => vec![("{key}", key), ("{from}", from), ("{to}", to)],
+        };
+        let mut text = String::new();
+        let mut rest = template;
+        while let Some(character) = rest.chars().next() {
+            if let Some((name, value)) = values.iter().find(|(name, _)| rest.starts_with(name)) {
+                text += &escape(&value.to_string());
+                rest = &rest[name.len()..];
+            } else {
+                text.push(character);
+                rest = &rest[character.len_utf8()..];
+            }
+        }
+        text
+    }
+
     /// Returns about how many bytes the operation takes encoded.
     pub fn encoded_bytes(&self) -> usize {
         match self {

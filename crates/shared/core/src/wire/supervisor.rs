@@ -74,6 +74,13 @@ pub enum SupervisorOrder {
         /// Whether its stderr goes to a separate file.
         errors_apart: bool,
     },
+    /// Send an [HTTP request](crate::http_request) to the program, and report its response as the end of a command.
+    Fetch {
+        /// As in `Execute`.
+        number: u64,
+        /// The words of the request.
+        words: Vec<String>,
+    },
     /// Open an HTTP endpoint, and run a command that gets its URL.
     Drive {
         /// As in `Execute`.

@@ -39,6 +39,15 @@ findings! {
             ("{server} is in a crash loop, with {exits} exits in a row and no fault: {how}{}", log_in_words(log)),
         Unhealthy(command: String, node: NodeName, limit: Span, last_output: String) => [node, command]
             ("the health check `{command}` on {node} did not pass within {limit}{last_output}"),
+        SetupFailed(command: String, node: NodeName, limit: Span, last_output: String) => [node, command]
+            ("the `setup` command `{command}` on {node} did not succeed within {limit}{last_output}"),
+        StartUnanswered(node: NodeName, line: String, pattern: String, last_output: String) => [node, line] (
+                "{node} printed no match for `{pattern}` after `{line}`; correct `ok` in `console start`, or give it more \
+                 time with `within`{last_output}"
+            ),
+        // `evidence` is indented lines.
+        CheckupFailed(part: &'static str, evidence: String) => [part]
+            ("`{part}` does not work, although there was no fault{evidence}"),
         ExitAfterInput(node: NodeName, how: String, log: Vec<String>) => [node] (
                 "{node} exited after this line: {how}{}\n  if that is intended, add `expect exit {node}` after the line",
                 log_in_words(log)

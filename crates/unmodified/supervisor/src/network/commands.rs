@@ -24,7 +24,7 @@ pub(super) enum EndedCommand {
 
 impl Network {
     /// Returns the paths of the stdout and the stderr of a command.
-    fn output_paths(&self, id: u64) -> [PathBuf; 2] {
+    pub(super) fn output_paths(&self, id: u64) -> [PathBuf; 2] {
         output_files(id).map(|name| self.config.output_directory.join(name))
     }
 

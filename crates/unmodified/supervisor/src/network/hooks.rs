@@ -127,6 +127,7 @@ impl Supervisor {
             SupervisorOrder::Execute { number, words, errors_apart } => {
                 self.execute(number, errors_apart, &words, &[], empty_input()?)?;
             }
+            SupervisorOrder::Fetch { number, words } => self.network_mut().begin_fetch(number, &words)?,
             SupervisorOrder::Drive { number, words } => self.drive(number, &words)?,
             SupervisorOrder::Respond { connection, response } => {
                 if let Some(endpoint) = &mut self.network_mut().endpoint {
@@ -140,6 +141,7 @@ impl Supervisor {
                 }
             }
             SupervisorOrder::KillCommand { number } => {
+                self.network_mut().abandon_fetch(number);
                 self.save_timed_out_stacks(number);
                 self.kill_command(number)?;
             }

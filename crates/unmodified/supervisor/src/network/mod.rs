@@ -26,6 +26,7 @@ mod adapters;
 mod autobound;
 mod buffered_calls;
 mod commands;
+mod connections;
 mod control;
 mod endpoint;
 mod epolls;
@@ -63,6 +64,7 @@ use crate::network::adapters::Adapters;
 use crate::network::endpoint::Endpoint;
 use crate::network::epolls::Epolls;
 pub use crate::network::epolls::{EpollId, marked_id};
+use crate::network::gateway::ResultPatterns;
 use crate::network::requests::Requests;
 pub use crate::network::requests::is_script_command;
 pub use crate::network::sockets::SocketDescription;
@@ -101,8 +103,11 @@ impl Network {
     /// `seed` determines sequence numbers and ephemeral ports.
     pub fn new(config: NetworkConfig, node: NodeName, seed: Draw) -> io::Result<Self> {
         let mut adapters = Adapters::default();
-        if let Some(Access::Adapter(commands)) = &config.access {
-            adapters.commands.clone_from(commands);
+        let mut requests = Requests::default();
+        match &config.access {
+            Some(Access::Adapter(commands)) => adapters.commands.clone_from(commands),
+            Some(Access::Commands(commands)) => requests.patterns = ResultPatterns::of(commands),
+            Some(Access::Gateway(..)) | None => {}
         }
         Ok(Self {
             stack: if config.is_on_localhost() {
@@ -121,7 +126,7 @@ impl Network {
             sent: Vec::new(),
             commands: BTreeMap::new(),
             late_output: BTreeMap::new(),
-            requests: Requests::default(),
+            requests,
             adapters,
             endpoint: None,
             seed,

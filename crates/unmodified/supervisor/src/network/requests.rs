@@ -1,23 +1,23 @@
-//! Executes the requests of clients against a program that uses TCP: either through a gateway,
-//! which speaks the program's protocol over a local connection, or by running a user-defined command.
+//! Executes the requests of clients against a program that uses TCP: either in a conversation over a local connection,
+//! or by running a user-defined command.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
+use std::{fs, io};
 
-use rustix::event::PollFlags;
 use splitbrain_core::base::byte_text::text_of_bytes;
-use splitbrain_core::gateway::{Access, Gateway, LOCAL_FIELD, TEXT_FIELD};
+use splitbrain_core::gateway::{Access, LOCAL_FIELD, TEXT_FIELD};
+use splitbrain_core::http_request::HttpRequest;
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::assertion::without_sdk_banner;
-use splitbrain_core::wire::envelope::{MASTER, kind_of};
-use splitbrain_core::wire::supervisor::{StatePart, SupervisorEvent, output_files};
+use splitbrain_core::wire::envelope::kind_of;
+use splitbrain_core::wire::supervisor::{CommandExit, StatePart, SupervisorEvent};
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
-use splitbrain_tcpip::{Family, SocketId, SocketProtocol, sockaddr_of};
+use splitbrain_tcpip::SocketId;
 
 use crate::network::Network;
-use crate::network::exchange::Exchange;
-use crate::network::gateway::{self, Encoding, Failure, Received, response};
+use crate::network::connections::Connections;
+use crate::network::gateway::{self, Conversation, Encoding, Failure, GatewayAnswer, ResultPatterns};
 
 /// The id of the first command for a request. The master's own commands count from 1.
 const FIRST_COMMAND_ID: u64 = 1 << 32;
@@ -27,60 +27,38 @@ pub fn is_script_command(id: u64) -> bool {
     id < FIRST_COMMAND_ID
 }
 
-/// The requests of a node's clients.
+/// The requests of a node's clients, and those of the master.
 #[derive(Default)]
 pub(super) struct Requests {
-    /// By client, since each has one request open at a time.
+    /// What each client waits for. It has one request open at a time.
     open: BTreeMap<String, OpenRequest>,
-    /// The connections that wait for the next request of a client.
-    idle: BTreeMap<String, SocketId>,
+    /// The `msg_id` of the master's last question about state.
+    inspection: u64,
+    connections: Connections<Requester>,
     /// Whether the connections have nothing to do until one of them gets a wakeup.
     is_settled: bool,
     /// How many commands were started.
     commands: u64,
+    pub patterns: ResultPatterns,
     /// The responses that have not been sent yet, with their clients.
     pub responses: Vec<(String, Response)>,
 }
 
 struct OpenRequest {
     msg_id: u64,
-    query: Query,
-    transport: Transport,
+    operation: Operation,
+    encoding: Encoding,
+    /// The id of its command, unless it uses a connection.
+    command: Option<u64>,
 }
 
-/// What a request asks for.
-enum Query {
-    Operation(Operation, Encoding),
-    /// Only the master asks for this.
-    State(StatePart),
-}
-
-/// The response to a [`Query`].
-enum Reply {
-    ToClient(Response),
-    ToMaster(String),
-}
-
-impl Query {
-    /// Returns the reply if the response of the server is complete. Otherwise returns `interruption`, if there is one.
-    fn reply(
-        &self,
-        gateway: Gateway,
-        received: Received<'_>,
-        interruption: Option<Failure>,
-        msg_id: u64,
-    ) -> Option<Reply> {
-        match self {
-            Self::Operation(operation, encoding) => {
-                let answer = gateway::answer(gateway, operation, *encoding, received).or(interruption.map(Err))?;
-                Some(Reply::ToClient(response(operation, answer, msg_id)))
-            }
-            Self::State(part) => {
-                let answer = gateway::state_answer(gateway, *part, received).or(interruption.map(Err))?;
-                Some(Reply::ToMaster(gateway::state_response(answer, msg_id)))
-            }
-        }
-    }
+/// Who waits for the end of a conversation.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Requester {
+    Client(String),
+    Inspection,
+    /// The master, which takes the request for a command with this id.
+    Command(u64),
 }
 
 /// What the master has added to a request.
@@ -101,14 +79,6 @@ impl RequestMarks {
     }
 }
 
-/// How a request is executed.
-enum Transport {
-    /// On a connection to the program. The socket is `None` until the next step of the stack.
-    Connection(Option<SocketId>, Exchange),
-    /// By the command with this id.
-    Command(u64),
-}
-
 impl Network {
     /// Parses a client's request. If it cannot be executed, responds with an error and returns `None`.
     pub(super) fn parse_request(&mut self, client: &str, body: &str) -> Option<Request> {
@@ -119,7 +89,7 @@ impl Network {
         };
         let kind = kind_of(body).unwrap_or_default();
         let reason = match Request::decode(&kind, body) {
-            Some(Ok(request)) if commands.is_none_or(|it| gateway::command(it, &request.operation()).is_some()) => {
+            Some(Ok(request)) if commands.is_none_or(|it| it.command_for(&request.operation()).is_some()) => {
                 return Some(request);
             }
             Some(Ok(_)) => format!("there is no command for `{kind}`"),
@@ -136,15 +106,8 @@ impl Network {
     /// Drops the open request of a client that has sent another. Returns the id of its command, if it
     /// has one, which the caller must kill.
     pub(super) fn abandon_request(&mut self, client: &str) -> Option<u64> {
-        match self.requests.open.remove(client)?.transport {
-            Transport::Command(id) => Some(id),
-            Transport::Connection(socket, _) => {
-                if let Some(socket) = socket {
-                    self.stack.close(socket);
-                }
-                None
-            }
-        }
+        self.requests.connections.abandon(&Requester::Client(client.to_owned()), &mut self.stack);
+        self.requests.open.remove(client)?.command
     }
 
     /// Starts a request. Returns the id and argv of a command, if the caller has to run one for it.
@@ -155,40 +118,70 @@ impl Network {
         marks: RequestMarks,
     ) -> Option<(u64, Vec<String>)> {
         let RequestMarks { encoding, is_local } = marks;
-        let msg_id = request.msg_id();
         let operation = request.operation();
-        let (transport, command) = match self.config.access.clone()? {
-            Access::Gateway(gateway, _) => {
-                let unsent = match &operation {
-                    Operation::Get { key } if is_local => gateway::local_read(gateway, key, encoding),
-                    _ => gateway::request(gateway, &operation, encoding),
-                };
-                let exchange = Exchange { unsent, received: Vec::new() };
-                (Transport::Connection(None, exchange), None)
+        let mut open = OpenRequest { msg_id: request.msg_id(), operation: operation.clone(), encoding, command: None };
+        let (address, conversation) = match self.config.access.as_ref()? {
+            Access::Gateway(gateway, port) => {
+                (self.own_address(*port), gateway::for_operation(*gateway, operation, encoding, is_local))
             }
             Access::Commands(commands) => {
-                let id = FIRST_COMMAND_ID + self.requests.commands;
-                self.requests.commands += 1;
-                (Transport::Command(id), Some((id, gateway::command(&commands, &operation)?)))
+                let words = commands.command_for(&operation)?;
+                if !HttpRequest::is_meant_by(words) {
+                    let id = FIRST_COMMAND_ID + self.requests.commands;
+                    self.requests.commands += 1;
+                    open.command = Some(id);
+                    self.requests.open.insert(client.to_owned(), open);
+                    return Some((id, words.iter().map(|word| operation.fill_in(word, str::to_owned)).collect()));
+                }
+                let (address, request) = self.http_request(words);
+                (address, gateway::for_http_operation(request, operation, encoding, self.requests.patterns.clone()))
             }
             Access::Adapter(_) => return None,
         };
-        self.requests.is_settled = false;
-        self.requests
-            .open
-            .insert(client.to_owned(), OpenRequest { msg_id, query: Query::Operation(operation, encoding), transport });
-        command
+        self.requests.open.insert(client.to_owned(), open);
+        self.begin_conversation(Requester::Client(client.to_owned()), address, conversation);
+        None
     }
 
     /// Asks the gateway for a part of the server's state, in place of the previous question.
     pub(super) fn begin_inspection(&mut self, msg_id: u64, part: StatePart) {
-        let Some(Access::Gateway(gateway, _)) = self.config.access else { return };
-        self.abandon_request(MASTER);
-        let exchange = Exchange { unsent: gateway::state_request(gateway, part), received: Vec::new() };
-        let request =
-            OpenRequest { msg_id, query: Query::State(part), transport: Transport::Connection(None, exchange) };
+        let Some(Access::Gateway(gateway, port)) = self.config.access else { return };
+        self.requests.inspection = msg_id;
+        self.begin_conversation(Requester::Inspection, self.own_address(port), gateway::for_state(gateway, part));
+    }
+
+    /// Sends an HTTP request that stands for the master's command with this id.
+    pub(super) fn begin_fetch(&mut self, id: u64, words: &[String]) -> io::Result<()> {
+        self.create_output(id, true)?;
+        let (address, request) = self.http_request(words);
+        self.begin_conversation(Requester::Command(id), address, gateway::for_http_output(request));
+        Ok(())
+    }
+
+    /// Drops the HTTP request that stands for a command, if there is one.
+    pub(super) fn abandon_fetch(&mut self, id: u64) {
+        self.requests.connections.abandon(&Requester::Command(id), &mut self.stack);
+    }
+
+    fn begin_conversation(&mut self, requester: Requester, address: SocketAddrV4, conversation: Box<dyn Conversation>) {
+        self.requests.connections.begin(requester, address, conversation, &mut self.stack);
         self.requests.is_settled = false;
-        self.requests.open.insert(MASTER.to_owned(), request);
+    }
+
+    fn own_address(&self, port: u16) -> SocketAddrV4 {
+        SocketAddrV4::new(if self.config.is_on_localhost() { Ipv4Addr::LOCALHOST } else { self.config.address }, port)
+    }
+
+    fn http_request(&self, words: &[String]) -> (SocketAddrV4, HttpRequest) {
+        let request = HttpRequest::parse(words).expect("the script has checked it");
+        // A sum with the number of this server may be out of range. Nothing listens on port 0.
+        let port = request.port.parse().unwrap_or(0);
+        let address = if request.is_for_loopback() {
+            SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)
+        } else {
+            self.own_address(port)
+        };
+        (address, request)
     }
 
     /// Notes that something has happened to a socket.
@@ -202,73 +195,59 @@ impl Network {
         self.tokens.get(socket).is_none()
     }
 
-    /// Sends and receives on the gateway's connections, and collects complete responses.
+    /// Sends and receives on the connections to the program, and collects complete responses.
     pub(super) fn exchange_requests(&mut self) {
-        let Some(Access::Gateway(gateway, port)) = self.config.access else { return };
-        if self.requests.is_settled && !self.stack.wakeups().iter().any(|it| self.may_be_of_gateway(it.socket)) {
+        if self.requests.connections.is_empty()
+            || self.requests.is_settled && !self.stack.wakeups().iter().any(|it| self.may_be_of_gateway(it.socket))
+        {
             return;
         }
+        let progress = self.requests.connections.proceed(&mut self.stack);
         // On localhost a connection may lead to another node, so the gateway polls in every step.
-        self.requests.is_settled = !self.config.is_on_localhost();
-        let address = if self.config.is_on_localhost() { Ipv4Addr::LOCALHOST } else { self.config.address };
-        let Self { stack, events, .. } = self;
-        let Requests { open, idle, responses, is_settled, .. } = &mut self.requests;
-        // The program has closed these, or has sent something that answers no request.
-        idle.retain(|_, socket| {
-            let is_stale = stack.poll(*socket).contains(PollFlags::IN);
-            if is_stale {
-                stack.close(*socket);
+        self.requests.is_settled = progress.is_settled && !self.config.is_on_localhost();
+        for (requester, answer) in progress.answers {
+            match requester {
+                Requester::Client(client) => self.respond(client, answer),
+                Requester::Inspection => {
+                    self.report(SupervisorEvent::Inspected(gateway::state_response(answer, self.requests.inspection)));
+                }
+                Requester::Command(id) => self.finish_fetch(id, answer),
             }
-            !is_stale
-        });
-        open.retain(|client, OpenRequest { msg_id, query, transport }| {
-            let Transport::Connection(socket, exchange) = transport else { return true };
-            let socket = *socket.get_or_insert_with(|| {
-                idle.remove(client).unwrap_or_else(|| {
-                    let socket = stack.open(SocketProtocol::Tcp, Family::V4);
-                    // The first write reports a failure.
-                    let _ = stack.connect(socket, &sockaddr_of((address, port).into()));
-                    socket
-                })
-            });
-            let is_open = exchange.proceed(stack, socket);
-            // Only much room causes a wakeup.
-            *is_settled &= exchange.unsent.is_empty();
-            let interruption = if is_open {
-                None
-            } else if exchange.unsent.is_empty() {
-                Some(Failure::unknown("the server has closed the connection"))
-            } else {
-                Some(Failure::refused("the server takes no connection"))
-            };
-            let received = Received { bytes: &exchange.received, is_all: !is_open };
-            let Some(reply) = query.reply(gateway, received, interruption, *msg_id) else { return true };
-            // The connection may be stale already.
-            *is_settled = false;
-            idle.insert(client.clone(), socket);
-            match reply {
-                Reply::ToClient(response) => responses.push((client.clone(), response)),
-                Reply::ToMaster(body) => events.push(SupervisorEvent::Inspected(body)),
-            }
-            false
-        });
+        }
+    }
+
+    fn respond(&mut self, client: String, answer: Result<GatewayAnswer, Failure>) {
+        let OpenRequest { msg_id, operation, .. } = self.requests.open.remove(&client).expect("the request is open");
+        self.requests.responses.push((client, gateway::response(&operation, answer, msg_id)));
+    }
+
+    /// Reports the response to an HTTP request as the end of a command.
+    fn finish_fetch(&mut self, id: u64, answer: Result<GatewayAnswer, Failure>) {
+        let (code, outputs) = match answer {
+            Ok(GatewayAnswer::Output(text)) => (0, [text, String::new()]),
+            Ok(GatewayAnswer::Value(_) | GatewayAnswer::State(_)) => unreachable!("the request stands for a command"),
+            Err(failure) => (1, [String::new(), failure.text]),
+        };
+        let mut exit = CommandExit { code, output_lengths: Vec::new() };
+        for (path, text) in self.output_paths(id).iter().zip(outputs) {
+            // Output that was lost must not count as empty.
+            let is_written = fs::write(path, &text).is_ok();
+            exit.code |= i32::from(!is_written);
+            exit.output_lengths.push(if is_written { text.len() as u64 } else { 0 });
+        }
+        self.report(SupervisorEvent::CommandExited { number: id, exit });
     }
 
     /// Responds to a request whose command has exited. Ignores other commands.
     pub(super) fn finish_request(&mut self, id: u64, code: i32) {
-        let matches = |request: &OpenRequest| matches!(request.transport, Transport::Command(other) if other == id);
-        let Some(client) = self.requests.open.iter().find(|(_, request)| matches(request)).map(|(client, _)| client)
-        else {
+        let Some((client, request)) = self.requests.open.iter().find(|(_, request)| request.command == Some(id)) else {
             return;
         };
-        let client = client.clone();
-        let OpenRequest { msg_id, query, .. } = self.requests.open.remove(&client).expect("the request is open");
-        let Query::Operation(operation, encoding) = query else { unreachable!("only a gateway is asked for state") };
-        // A failed command explains itself on stderr.
-        let [stdout, stderr] = output_files(id);
-        let file = if code == 0 { stdout } else { stderr };
-        let output = fs::read(self.config.output_directory.join(file)).unwrap_or_default();
-        let answer = gateway::command_answer(code, &without_sdk_banner(&text_of_bytes(&output)), encoding);
-        self.requests.responses.push((client, response(&operation, answer, msg_id)));
+        let read = |path| without_sdk_banner(&text_of_bytes(&fs::read(path).unwrap_or_default())).to_string();
+        let [stdout, stderr] = self.output_paths(id).map(read);
+        // A failed command explains itself on stderr, if it uses that.
+        let output = if code == 0 || stderr.trim().is_empty() { stdout } else { stderr };
+        let answer = self.requests.patterns.command_answer(&request.operation, request.encoding, code, &output);
+        self.respond(client.clone(), answer);
     }
 }

@@ -7,10 +7,10 @@ use std::path::{Component, Path, PathBuf};
 use std::{env, fs};
 
 use splitbrain_core::base::{SystemError, ToolError};
+use splitbrain_golden::PROJECT_SYSTEM;
 use splitbrain_golden::SCRIPTS;
 
 use super::install_source::InstallSource;
-use super::suite::SYSTEM_FILE;
 use crate::arguments::SuitePromise;
 
 const TEMPLATE: &str = include_str!("workflow.yml");
@@ -45,7 +45,7 @@ impl Workflow {
         let workflows = root.join(WORKFLOWS);
         let name = name_for(directory, &workflows);
         let test = match suite {
-            Some(promise) => format!("{TEST} --system {SYSTEM_FILE} {SCRIPTS}/{}", promise.word()),
+            Some(promise) => format!("{TEST} --system {PROJECT_SYSTEM} {SCRIPTS}/{}", promise.word()),
             None => TEST.to_owned(),
         };
         let text = TEMPLATE

@@ -144,7 +144,8 @@ impl Viewer<'_> {
         trace: &Path,
     ) -> Result<TracedRun, ToolError> {
         let Self { arguments, interruption, .. } = *self;
-        let (source, _) = read_source(Some(run.source), None, Extent::UpToExit, &arguments.parameters)?;
+        let parameters = arguments.parameters.for_built_in(run.protocol.is_some() || arguments.plant.is_some());
+        let (source, _) = read_source(Some(run.source), None, Extent::UpToExit, &parameters)?;
         let script = parse_checked(&source, |statements| check(statements, run.protocol))?;
         // Nodes in memory are faster, and behave like processes. Only the user's programs need processes.
         let in_process = own_program(&script.statements).is_none();

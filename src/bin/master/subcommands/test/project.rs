@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use splitbrain_core::base::SystemError;
-use splitbrain_golden::{SCRIPTS, SNAPSHOTS, is_scenario, scripts_below};
+use splitbrain_golden::{BUILT_IN, SCRIPTS, SNAPSHOTS, is_scenario, scripts_below};
 
 use crate::arguments::TestArguments;
 use crate::shared::output::tell;
@@ -30,7 +30,8 @@ pub fn enter_project(arguments: &mut TestArguments) -> Result<(), SystemError> {
         return Ok(());
     }
     let TestArguments { paths, system, junit, html, summary, .. } = arguments;
-    for path in paths.iter_mut().chain([system, junit, html, summary].into_iter().flatten()) {
+    let system = system.iter_mut().filter(|path| *path != Path::new(BUILT_IN));
+    for path in paths.iter_mut().chain(system).chain([junit, html, summary].into_iter().flatten()) {
         *path = from_project(path);
     }
     env::set_current_dir(project).map_err(SystemError::while_trying(|| format!("enter {}", project.display())))?;

@@ -6,9 +6,11 @@ use std::path::Path;
 use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::placeholders::fill_in_with_sums;
 use splitbrain_core::base::{NamedServices, NodeName, OutsideService, Span};
+use splitbrain_core::http_request::HttpRequest;
 use splitbrain_script::{Diagnostic, OutputPattern, SourceSpan};
 
 use crate::commands::run::RunProgram;
+use crate::http_check::{check_http_request, check_pattern};
 use crate::placeholders::{check_placeholder_spelling, refuse_round_placeholder};
 use splitbrain_orchestrator::{DumpSource, NodeSpec, OptionRequirement, ProgramNetwork, Servers, fill_in_with_network};
 
@@ -34,6 +36,7 @@ impl RunProgram {
         self.check_outside(&spec, place)
             .or_else(|| self.check_access(place))
             .or_else(|| self.check_system_options(&spec, place))
+            .or_else(|| self.system_commands().find_map(|(option, words)| check_http_request(option, words, place)))
             .or_else(|| check_hostnames(&spec, place))
             .or_else(|| check_user(&spec, place))
             .or_else(|| self.check_placeholders(place))
@@ -89,9 +92,26 @@ impl RunProgram {
             let error = Diagnostic::new("there is no adapter that could show the state", place);
             return Some(error.help("add `adapter=\"COMMAND\"`, or name a command that prints the state"));
         }
-        if self.cas == Some(true) && self.read.is_some() {
+        let has_commands = self.read.is_some();
+        if has_commands && self.cas.as_ref().is_some_and(|words| words == &["yes"]) {
             let error = Diagnostic::new("`read` and `write` cannot express compare-and-set", place);
-            return Some(error.help("remove `cas=yes`, or use `adapter=` in their place"));
+            return Some(error.help("give `cas` a command with `{key}`, `{from}` and `{to}`, or remove it"));
+        }
+        if !has_commands && (self.cas_command().is_some() || self.missing.is_some() || self.mismatch.is_some()) {
+            let error = Diagnostic::new("`missing`, `mismatch` and a command for `cas` need `read` and `write`", place);
+            return Some(
+                error.help("otherwise `cas` is `yes` or `no`; for a console, put patterns on the `console` line"),
+            );
+        }
+        if self.cas_command().is_some_and(|words| !HttpRequest::is_meant_by(words)) && self.mismatch.is_none() {
+            let error = Diagnostic::new("a command for `cas` needs `mismatch`", place);
+            return Some(
+                error.help("add a pattern for its response if the key has another value: `mismatch=\"REGEX\"`"),
+            );
+        }
+        let patterns = [("missing", &self.missing), ("mismatch", &self.mismatch)];
+        if let Some(error) = patterns.iter().find_map(|(key, text)| check_pattern(key, text.as_ref()?, place)) {
+            return Some(error);
         }
         let refused = self.refused.as_ref()?;
         if spec.access.is_none() {
@@ -116,8 +136,14 @@ impl RunProgram {
             let text = "`read` must contain `{key}`, and `write` must contain both `{key}` and `{value}`";
             return Some(Diagnostic::new(text, place).label("a placeholder is missing"));
         }
-        let commands = [&self.read, &self.write, &self.client, &self.adapter, &self.store, &self.chain];
-        let clients = commands.into_iter().flatten().flatten();
+        let cas = self.cas_command().cloned();
+        if ["{key}", "{from}", "{to}"].iter().any(|placeholder| lacks(&cas, placeholder)) {
+            let error =
+                Diagnostic::new("`cas` must be `yes`, `no`, or a command with `{key}`, `{from}` and `{to}`", place);
+            return Some(error.label("a placeholder is missing"));
+        }
+        let commands = self.system_commands().map(|(_, words)| words).chain(&self.client).chain(&self.adapter);
+        let clients = commands.flatten();
         let values = self.environment.iter().flatten().map(|(_, value)| value);
         let texts: Vec<_> = self.command.iter().chain(&self.folder).chain(values).chain(clients).collect();
         let round = texts.iter().find_map(|text| refuse_round_placeholder(text, place));

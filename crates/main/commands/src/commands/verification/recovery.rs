@@ -19,9 +19,10 @@ use crate::commands::verification::chains::{has_opaque_blocks, shown_chains};
 use crate::commands::verification::lost_writes::describe_value;
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::dump_reliance::rely_on_dumps;
-use crate::execution::{await_consoles, restore_connections, settle, type_start_lines, wait};
+use crate::execution::{await_consoles, restore_connections, settle, wait};
 use crate::judge::{ActiveFaults, CheckScope, Excuse, FailedAttempts};
 use crate::readiness::await_readiness;
+use crate::start_lines::type_start_lines;
 use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster, SystemPart};
 

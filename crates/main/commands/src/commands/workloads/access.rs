@@ -32,10 +32,10 @@ impl WorkloadRoute {
         let request_kinds = if is_for_all { RequestKinds::Nothing } else { requests };
         let servers = addressed_servers(experiment, request_kinds, at_clients, targets.as_deref());
         let has_adapters = at_clients || servers.iter().any(has_adapter);
-        // The commands `read` and `write` cannot express compare-and-set.
-        let has_commands = !at_clients && servers.iter().any(|it| matches!(access_of(it), Some(Access::Commands(_))));
+        let lacks_command =
+            |server| matches!(access_of(server), Some(Access::Commands(commands)) if commands.cas.is_none());
         let lacks_cas = |server: &NodeName| experiment.cluster().spec_of(*server).is_some_and(|spec| spec.lacks_cas);
-        let has_cas = !has_commands && !servers.iter().any(lacks_cas);
+        let has_cas = !servers.iter().any(|server| lacks_cas(server) || !at_clients && lacks_command(server));
         // The clients of another service have that service's adapter.
         let fits = |client: &NodeName| {
             targets.is_none() || is_for_all || servers.iter().any(|server| access_of(server) == access_of(client))

@@ -10,6 +10,7 @@ use splitbrain_checker::workload::{
 use splitbrain_core::base::{NodeName, beginning, counted, limits};
 use splitbrain_core::finding::{Code, Finding, GapKind, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::wire::ErrorCode;
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_system::Evidence;
 
@@ -27,6 +28,7 @@ const MORE_SUCCESSES: &str = "increase `rate` or `time`, and check that the serv
 /// Checks a workload that has ended, during which servers sent `messages` to each other.
 pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, messages: u64) -> Result<(), RunError> {
     let name = run.kind.name;
+    leave_out_unsupported_cas(experiment, &mut run)?;
     let others = calls_of_others(experiment);
     run.workload.note_others(&others);
     let mut report = check_responses(experiment, &run);
@@ -61,6 +63,20 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
         experiment.report(gap)?;
     }
     Ok(())
+}
+
+/// A gateway offers `cas` for every server. If a server lacks the commands for it, that breaks no promise.
+fn leave_out_unsupported_cas(experiment: &mut Experiment, run: &mut WorkloadRun) -> Result<(), RunError> {
+    let count = run.operations.len();
+    run.operations.retain(|call| {
+        let is_unsupported = call.kind() == "cas" && call.outcome == CallOutcome::Refused(ErrorCode::NOT_SUPPORTED);
+        !(is_unsupported && experiment.system().has_gateway(call.asked()))
+    });
+    if run.operations.len() == count {
+        return Ok(());
+    }
+    let message = "the servers lack the commands for `cas`, so it is not checked; `cas=no` on the `run` line says so";
+    experiment.report(Finding::new(Code::CasLeftOut, message))
 }
 
 /// Reports a failure if the running workload has got an answer that is impossible whatever follows. Requests without an

@@ -14,6 +14,7 @@ use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use splitbrain_core::base::SystemError;
 use splitbrain_core::base::byte_text::{length_of_whole_characters, text_of_bytes};
+use splitbrain_core::http_request::HttpRequest;
 use splitbrain_core::late_output::{LateOutput, read_part};
 use splitbrain_core::wire::supervisor::{CommandExit, output_files};
 
@@ -72,6 +73,16 @@ pub enum CommandKind {
     Query,
     /// Like `Plain`, and it can order script lines. Only a supervisor can run it.
     Driver,
+    /// Like `Query`, but its words are an HTTP request, which a supervisor sends to its own program.
+    HttpRequest,
+}
+
+impl CommandKind {
+    /// Returns the kind for words that describe a system, and so may be an HTTP request.
+    #[must_use]
+    pub fn or_request_in(self, words: &[String]) -> Self {
+        if HttpRequest::is_meant_by(words) { Self::HttpRequest } else { self }
+    }
 }
 
 /// The maximum number of bytes read from a command's output.

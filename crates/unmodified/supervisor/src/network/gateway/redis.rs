@@ -1,33 +1,28 @@
-//! redis, and servers that speak its protocol.
+//! Operations and the role of redis, and of servers that speak its protocol.
 //!
-//! Source: the specification of RESP, "Redis serialization protocol specification", and for error codes the page
-//! "Redis server errors" of its documentation.
+//! A read is a plain `GET`, and changes nothing. A replica would serve it from old data, so the gateway first asks for
+//! the server's role. A server that responds to that with an error, or by closing the connection, counts as a primary. One command is sent at a time,
+//! because a small server may not support pipelining.
+//!
+//! Source for error codes: the page "Redis server errors" of its documentation.
 
-use serde_json::{Value as Json, json};
+use serde_json::json;
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::ErrorCode;
-use splitbrain_core::wire::supervisor::StatePart;
 
-use super::{Encoding, Failure, GatewayAnswer, Received, role_name};
+use super::conversation::{Conversation, Encoding, Failure, GatewayAnswer, Turn, role_name};
+use super::resp::{Reply, command, take_reply};
 
-/// Reads a key. `persist` counts as a write, so replicas refuse the script: their values may be old. It changes
-/// nothing, because these keys never expire.
-const READ: &str = "redis.call('persist', KEYS[1]) return redis.call('get', KEYS[1])";
 /// Returns 1 if the key had the expected value, 0 if it had another one, and -1 if it had none.
 const COMPARE_AND_SET: &str = "local found = redis.call('get', KEYS[1]) \
-    if not found then redis.call('persist', KEYS[1]) return -1 end \
-    if found ~= ARGV[1] then redis.call('persist', KEYS[1]) return 0 end \
+    if not found then return -1 end \
+    if found ~= ARGV[1] then return 0 end \
     redis.call('set', KEYS[1], ARGV[2]) return 1";
-/// Returns all keys with their values, as JSON. It fails at a value that is no string, which it could not compare.
-const DUMP: &str = "local entries = {} \
-    for index, key in ipairs(redis.call('keys', '*')) do entries[index] = {key, redis.call('get', key)} end \
-    if #entries == 0 then return '[]' end \
-    return cjson.encode(entries)";
 
 /// The codes of errors with which a server rejects a command before it runs. The last two are those of RedisRaft.
 ///
-/// They also prove that one of the scripts above had no effect: redis does not roll a failed script back, but the only
-/// command of these scripts that changes anything is their last.
+/// They also prove that the script above had no effect: redis does not roll a failed script back, but its only command
+/// that changes anything is the last.
 const REJECTIONS: [&str; 18] = [
     "ASK",
     "BUSY",
@@ -49,74 +44,124 @@ const REJECTIONS: [&str; 18] = [
     "NOLEADER",
 ];
 
-pub(super) fn request(operation: &Operation, encoding: Encoding) -> Vec<u8> {
-    let text_of = |value| encoding.text_of(value);
-    let key = text_of(operation.key());
-    match operation {
-        Operation::Get { .. } => command(&["EVAL", READ, "1", &key]),
-        Operation::Put { value, .. } => command(&["SET", &key, &text_of(value)]),
-        Operation::Cas { from, to, .. } => command(&["EVAL", COMPARE_AND_SET, "1", &key, &text_of(from), &text_of(to)]),
+/// An operation, with the question for the role before it.
+pub(super) struct RedisOperation {
+    operation: Operation,
+    encoding: Encoding,
+    awaits_role: bool,
+    has_reconnected: bool,
+}
+
+impl RedisOperation {
+    /// With `is_local`, a replica may serve a read.
+    pub fn new(operation: Operation, encoding: Encoding, is_local: bool) -> Self {
+        let awaits_role = match operation {
+            Operation::Get { .. } => !is_local,
+            // A mismatch is a read.
+            Operation::Cas { .. } => true,
+            Operation::Put { .. } => false,
+        };
+        Self { operation, encoding, awaits_role, has_reconnected: false }
+    }
+
+    fn answer(&self, reply: Reply) -> Result<GatewayAnswer, Failure> {
+        let failed = |code, text: &str| Err(Failure { code, text: text.to_owned() });
+        match (&self.operation, reply) {
+            (Operation::Cas { .. }, Reply::Error(error)) if is_unknown_command(&error) => failed(
+                ErrorCode::NOT_SUPPORTED,
+                "compare-and-set needs the command `EVAL`; give `run` the option `cas=no`",
+            ),
+            (_, Reply::Error(error)) => Err(failure(&error)),
+            (Operation::Get { .. }, Reply::Null) => Ok(GatewayAnswer::Value(None)),
+            (Operation::Get { .. }, Reply::Bytes(bytes)) => {
+                Ok(GatewayAnswer::Value(Some(self.encoding.value_of(&bytes))))
+            }
+            (Operation::Put { .. }, Reply::Bytes(bytes)) if bytes == b"OK" => Ok(GatewayAnswer::Value(None)),
+            (Operation::Cas { .. }, Reply::Integer(1)) => Ok(GatewayAnswer::Value(None)),
+            (Operation::Cas { .. }, Reply::Integer(0)) => {
+                failed(ErrorCode::PRECONDITION_FAILED, "the key has another value")
+            }
+            (Operation::Cas { .. }, Reply::Integer(-1)) => {
+                failed(ErrorCode::KEY_DOES_NOT_EXIST, "the key has no value")
+            }
+            (_, other) => Err(unexpected(&other)),
+        }
     }
 }
 
-pub(super) fn local_read(key: &str) -> Vec<u8> {
-    command(&["GET", key])
-}
-
-pub(super) fn state_request(part: StatePart) -> Vec<u8> {
-    if part == StatePart::Role { command(&["INFO", "replication"]) } else { command(&["EVAL", DUMP, "0"]) }
-}
-
-pub(super) fn state_answer(part: StatePart, received: Received<'_>) -> Option<Result<Json, Failure>> {
-    // Both commands return one string, as a read does.
-    let read = Operation::Get { key: "".into() };
-    let text = match answer(&read, Encoding::Text, received)? {
-        Ok(text) => text.map(|text| text.to_string()).unwrap_or_default(),
-        Err(failure) => return Some(Err(failure)),
-    };
-    if part == StatePart::Role {
-        return Some(Ok(json!({"role": role_name(text.lines().any(|line| line == "role:master"))})));
+impl Conversation for RedisOperation {
+    fn request(&self) -> Vec<u8> {
+        if self.awaits_role {
+            return RedisRole.request();
+        }
+        let text_of = |value| self.encoding.text_of(value).into_bytes();
+        let key = &text_of(self.operation.key());
+        match &self.operation {
+            Operation::Get { .. } => command(&[b"GET", key]),
+            Operation::Put { value, .. } => command(&[b"SET", key, &text_of(value)]),
+            Operation::Cas { from, to, .. } => {
+                command(&[b"EVAL", COMPARE_AND_SET.as_bytes(), b"1", key, &text_of(from), &text_of(to)])
+            }
+        }
     }
-    Some(match serde_json::from_str::<Json>(&text) {
-        Ok(entries) => Ok(json!({"store": entries})),
-        Err(_) => Err(Failure::unknown(format!("a response that is no JSON: {text}"))),
-    })
+
+    fn read(&mut self, received: &mut Vec<u8>, is_all: bool) -> Result<Turn, Failure> {
+        let Some(reply) = take_reply(received).transpose()? else {
+            if !(is_all && self.awaits_role) {
+                return Ok(Turn::Wait);
+            }
+            // A server also closes its connections when its role changes, so it is asked once more.
+            self.awaits_role = !std::mem::replace(&mut self.has_reconnected, true);
+            return Ok(Turn::Reconnect);
+        };
+        if !std::mem::take(&mut self.awaits_role) {
+            return self.answer(reply).map(Turn::Done);
+        }
+        if matches!(role_in(&reply), Some(b"slave" | b"replica")) {
+            return Err(Failure::refused("it is a replica"));
+        }
+        Ok(Turn::Continue)
+    }
 }
 
-fn command(words: &[&str]) -> Vec<u8> {
-    let text: String = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())).collect();
-    format!("*{}\r\n{text}", words.len()).into_bytes()
+/// The question whether a server is a primary.
+pub(super) struct RedisRole;
+
+impl Conversation for RedisRole {
+    fn request(&self) -> Vec<u8> {
+        command(&[b"INFO", b"replication"])
+    }
+
+    fn read(&mut self, received: &mut Vec<u8>, _is_all: bool) -> Result<Turn, Failure> {
+        let Some(reply) = take_reply(received).transpose()? else { return Ok(Turn::Wait) };
+        let role = role_in(&reply).ok_or_else(|| unexpected(&reply))?;
+        Ok(Turn::Done(GatewayAnswer::State(json!({"role": role_name(role == b"master")}))))
+    }
 }
 
-pub(super) fn answer(operation: &Operation, encoding: Encoding, received: Received<'_>) -> Option<GatewayAnswer> {
-    let end = received.bytes.windows(2).position(|two| two == b"\r\n")?;
-    let (line, rest) = (&received.bytes[..end], &received.bytes[end + 2..]);
-    let whole = line;
-    let (kind, line) = line.split_first()?;
-    let line = String::from_utf8_lossy(line);
-    Some(match (kind, operation) {
-        (b'-', _) => Err(failure(&line)),
-        (b'$', Operation::Get { .. }) if line == "-1" => Ok(None),
-        (b'$', Operation::Get { .. }) => {
-            // The final line break must not be left for the next request on the connection.
-            let (value, end) = rest.split_at_checked(line.parse().ok()?)?;
-            end.starts_with(b"\r\n").then(|| Ok(Some(encoding.value_of(value))))?
-        }
-        (b'+', Operation::Put { .. }) if line == "OK" => Ok(None),
-        (b':', Operation::Cas { .. }) if line == "1" => Ok(None),
-        (b':', Operation::Cas { .. }) if line == "0" => {
-            Err(Failure { code: ErrorCode::PRECONDITION_FAILED, text: "the key has another value".to_owned() })
-        }
-        (b':', Operation::Cas { .. }) if line == "-1" => {
-            Err(Failure { code: ErrorCode::KEY_DOES_NOT_EXIST, text: "the key has no value".to_owned() })
-        }
-        _ => Err(Failure::unknown(format!("an answer that nobody expects: {}", String::from_utf8_lossy(whole)))),
-    })
+fn role_in(info: &Reply) -> Option<&[u8]> {
+    let Reply::Bytes(text) = info else { return None };
+    text.split(|byte| *byte == b'\n').find_map(|line| line.trim_ascii().strip_prefix(b"role:"))
+}
+
+fn is_unknown_command(error: &str) -> bool {
+    error.starts_with("ERR unknown command")
+}
+
+/// Returns the failure for a reply that is not the one for its command.
+pub(super) fn unexpected(reply: &Reply) -> Failure {
+    match reply {
+        Reply::Error(error) => failure(error),
+        other => Failure::not_understood("does not fit the command", other.to_json().to_string().as_bytes()),
+    }
 }
 
 /// Returns what an error proves. After any error but a rejection, such as `TIMEOUT` of RedisRaft or the generic `ERR`,
 /// the command may have taken effect.
 fn failure(error: &str) -> Failure {
+    if is_unknown_command(error) {
+        return Failure { code: ErrorCode::NOT_SUPPORTED, text: error.to_owned() };
+    }
     // Before version 7, redis wraps the error of a command in a script: `ERR Error running script (…): … -READONLY …`.
     let wrapped = error.strip_prefix("ERR Error running script").and_then(|rest| rest.split_once(": -"));
     let code = wrapped.map_or(error, |(_, inner)| inner).split(' ').next().unwrap_or_default();
@@ -128,27 +173,25 @@ mod tests {
     use super::*;
     use splitbrain_core::store::Value;
 
-    fn answer_to(operation: &Operation, bytes: &[u8]) -> Option<GatewayAnswer> {
-        answer(operation, Encoding::Json, Received { bytes, is_all: false })
+    #[test]
+    fn only_a_replica_is_not_asked_for_a_value() {
+        let after = |info: &str| {
+            let mut read = RedisOperation::new(Operation::Get { key: "a".into() }, Encoding::Text, false);
+            read.read(&mut format!("{info}\r\n").into(), false).map(|_| read.request())
+        };
+        let get = Ok(command(&[b"GET", b"a"]));
+        assert_eq!(after("$16\r\n#\r\nrole:master\r\n"), get);
+        assert_eq!(after("-ERR what is INFO?"), get);
+        assert_eq!(after("$15\r\n#\r\nrole:slave\r\n"), Err(Failure::refused("it is a replica")));
     }
 
     #[test]
-    fn a_command_says_how_many_words_it_has_whatever_is_in_them() {
-        let put = Operation::Put { key: Value::text("a"), value: Value::text("\r\n") };
-        assert_eq!(
-            String::from_utf8(request(&put, Encoding::Json)).unwrap(),
-            "*3\r\n$3\r\nSET\r\n$3\r\n\"a\"\r\n$6\r\n\"\\r\\n\"\r\n"
-        );
-    }
-
-    #[test]
-    fn an_answer_counts_when_it_is_whole() {
-        let get = Operation::Get { key: Value::Integer(1) };
-        for part in ["", "$", "$2\r", "$2\r\n1"] {
-            assert_eq!(answer_to(&get, part.as_bytes()), None, "{part:?}");
+    fn a_server_that_hangs_up_twice_is_not_asked_for_its_role_again() {
+        let mut read = RedisOperation::new(Operation::Get { key: "a".into() }, Encoding::Text, false);
+        for (turn, request) in [(Turn::Reconnect, "INFO"), (Turn::Reconnect, "GET"), (Turn::Wait, "GET")] {
+            assert_eq!(read.read(&mut Vec::new(), true), Ok(turn));
+            assert!(String::from_utf8(read.request()).unwrap().contains(request));
         }
-        assert_eq!(answer_to(&get, b"$2\r\n17\r\n"), Some(Ok(Some(Value::Integer(17)))));
-        assert_eq!(answer_to(&get, b"$-1\r\n"), Some(Ok(None)));
     }
 
     #[test]
@@ -161,6 +204,7 @@ mod tests {
                 ("-MOVED 3999 s2:6379", true),
                 ("-NOREPLICAS too few", true),
                 ("-LOADING", true),
+                ("-ERR unknown command 'EVAL'", true),
                 ("-ERR Error running script (call to f_1): @user_script:1: @user_script: 1: -READONLY not here", true),
                 ("-ERR Error running script (call to f_1): @user_script:1: killed", false),
                 ("-TIMEOUT not committed yet", false),
@@ -173,7 +217,9 @@ mod tests {
                 ("$-1", false),
                 (":7", false),
             ] {
-                let failure = answer_to(&write, format!("{reply}\r\n").as_bytes()).unwrap().unwrap_err();
+                let mut sent =
+                    RedisOperation { awaits_role: false, ..RedisOperation::new(write.clone(), Encoding::Json, false) };
+                let failure = sent.read(&mut format!("{reply}\r\n").into(), false).unwrap_err();
                 assert_eq!(failure.code.is_definite(), is_definite, "{write}: {reply}");
             }
         }

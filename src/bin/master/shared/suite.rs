@@ -1,4 +1,4 @@
-//! The files of `master init --suite`: the scenarios in `suites/`, and a system file for the user to fill in.
+//! The scenarios in `suites/`, for `master init --suite` and `master doctor --system`.
 
 use std::path::Path;
 
@@ -8,9 +8,6 @@ use crate::arguments::SuitePromise;
 
 static SUITES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/suites");
 
-/// The name of the system file.
-pub const SYSTEM_FILE: &str = "my-store.txt";
-
 impl SuitePromise {
     /// Returns the word for `agreement`, which is also the directory of the scenarios.
     pub fn word(self) -> &'static str {
@@ -18,10 +15,6 @@ impl SuitePromise {
             Self::Consensus => "consensus",
             Self::Eventual => "eventual",
         }
-    }
-
-    pub fn system_file(self) -> String {
-        include_str!("my-store.txt").replace("PROMISE", self.word())
     }
 
     /// Returns the path of each file below the directory of scripts, and its text.
