@@ -156,7 +156,7 @@ fn a_repeated_response_does_not_answer_the_next_line() {
         run(&Project::with_files(&[("program.sh", program)]), &script)
     };
     assert_says(&run_with("responses=2"), 0, "stdout:\na:a\nb:b\nc:c\nstderr:\n");
-    assert_says(&run_with(""), 0, "s1 printed a second response to `get a`");
+    assert_says(&run_with(""), 5, "s1 printed a second response to `get a`");
 }
 
 #[needs(ptrace)]

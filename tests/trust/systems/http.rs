@@ -67,6 +67,7 @@ fn doctor_names_the_first_wrong_line() {
         ("field=data.value", "field=value", ["`read` does not work", "has no field `value`: {"]),
         (" field=data.value", "", ["expected: the value `4711`", "look at:  `read=` in the line `run`"]),
         ("field=store", "field=stores", ["`store` does not work", "GET http://{name}:8080/state field=stores"]),
+        ("field=chain", "field=leads", ["`chain` does not work", "at s1, `true`, as before the write"]),
         ("ok=true", "ok=yes", ["`leader` does not work", "look at:  the line `role`"]),
         ("8080/init", "8080/start", ["the `setup` command", "HTTP status 503: \"not initialized\""]),
     ] {
@@ -84,6 +85,7 @@ fn a_request_that_cannot_work_is_refused() {
         ("GET http:", "GET https:", "begins with `http://`"),
         ("{name}:8080/kv", "{name}:http/kv", "`http` is not a port"),
         ("ok=true", "ok=(", "invalid regular expression in `ok`"),
+        ("servers=1", "network=localhost", "has the same port for all servers"),
         ("servers=1", "servers=2", "this script starts 1 server, but the system needs 2"),
     ] {
         assert_says(&run(&project_with(&SYSTEM.replace(right, wrong)), "cluster servers=1\n"), 2, part);

@@ -89,8 +89,11 @@ impl SystemCheck {
         }
         let mut must_be_instant = self.is_in_block;
         for one in statement.and_nested() {
-            let error =
-                self.check_console_line(one).or_else(|| self.check_size(one)).or_else(|| self.check_operation(one));
+            let error = self
+                .check_console_line(one)
+                .or_else(|| self.check_size(one))
+                .or_else(|| self.check_setup(one))
+                .or_else(|| self.check_operation(one));
             if let Some(error) = error.or_else(|| self.check_need(one, must_be_instant)) {
                 return Some(error);
             }
@@ -143,6 +146,21 @@ impl SystemCheck {
         let message = format!("this script starts {}, but the system needs {wanted}", counted(count, "server"));
         let help = "to let a script adapt, declare `param servers = N` in it, and write `cluster servers=$servers`";
         Some(Diagnostic::new(message, statement.place).label(format!("`run` has `servers={wanted}`")).help(help))
+    }
+
+    /// Refuses to start the first server of a system that would never be formed.
+    fn check_setup(&self, statement: &Statement) -> Option<Diagnostic> {
+        self.spec.as_ref()?.setup.as_ref()?;
+        let mut joined = Settings::default();
+        statement.action.prepare(&mut joined);
+        if joined.members.is_empty()
+            || statement.command.phase == Phase::ClusterSetup
+            || !self.started_systems.is_empty()
+        {
+            return None;
+        }
+        let error = Diagnostic::new("the system has a `setup` command, which only `cluster` runs", statement.place);
+        Some(error.help("start the first servers with `cluster servers=N`"))
     }
 
     /// Checks an operation against the system of its client.

@@ -80,12 +80,13 @@ impl SystemFile {
 
 /// Returns whether scripts run on the project's system by default. A file that cannot be read counts, so that its error
 /// is reported, and the built-in servers do not pass in its place.
-pub(super) fn has_project_system() -> bool {
+#[must_use]
+pub fn has_project_system() -> bool {
     let path = Path::new(PROJECT_SYSTEM);
     let has_command = |source: Source| {
         source.lines().map(|line| line.text.trim()).any(|line| !line.is_empty() && comment_in(line).is_none())
     };
-    path.is_file() && Source::from_file(path).map_or(true, has_command)
+    path.symlink_metadata().is_ok() && Source::from_file(path).map_or(true, has_command)
 }
 
 /// Returns whether a golden file, by its path below the root of all golden files, is one of `system`, or else of the

@@ -5,6 +5,7 @@ use std::path::Path;
 use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict, counted, shell_word};
 use splitbrain_explore::{ReportedSchedule, SearchReport};
+use splitbrain_golden::{BUILT_IN, has_project_system};
 
 use crate::arguments::{ReportFormat, WarningOptions};
 use crate::shared::output::{print, prose};
@@ -74,7 +75,13 @@ fn statistics(report: &SearchReport) -> String {
 /// of `--time` for these.
 pub fn text_of_finding(label: &str, found: &ReportedSchedule, time: Option<&str>) -> String {
     let Some(path) = &found.saved else { return description(label, &found.text, found) };
-    let show = ShellCommand::new("master show").optional("--plant", found.plant).optional("--time", time).path(path);
+    let is_built_in = !found.script.lines().any(|line| line.starts_with("run "));
+    let system = (is_built_in && has_project_system()).then_some(BUILT_IN);
+    let show = ShellCommand::new("master show")
+        .optional("--system", system)
+        .optional("--plant", found.plant)
+        .optional("--time", time)
+        .path(path);
     // The evidence of an impossible response names the command that shows what led to it.
     let evidence = found.text.replace(&format!("{SHOW_ANY_SCRIPT} --why "), &format!("{show} --why "));
     let mut text = description(label, &evidence, found);
@@ -84,7 +91,10 @@ pub fn text_of_finding(label: &str, found: &ReportedSchedule, time: Option<&str>
     text += &format!("saved: {}\n", shell_word(path));
     // `master` runs the correct servers, which pass the script of a planted bug.
     if found.plant.is_none() {
-        text += &format!("repeat: {}\n", ShellCommand::new("master -v").optional("--time", time).script(path));
+        text += &format!(
+            "repeat: {}\n",
+            ShellCommand::new("master -v").optional("--system", system).optional("--time", time).script(path)
+        );
     }
     if found.is_debuggable {
         text += &format!("debug: {}\n", ShellCommand::new("master debug").path(path));

@@ -33,7 +33,7 @@ pub fn compare(arguments: &CompareArguments) -> Result<Verdict, ToolError> {
         arguments.script.as_deref(),
         None,
         Extent::UpToExit,
-        &arguments.parameters.for_built_in(arguments.in_process),
+        &arguments.parameters.for_built_in(arguments.in_process || !names.is_empty()),
     )?;
     let own = own_run(arguments, &source)?;
     source.system = None;

@@ -7,6 +7,8 @@
 
 mod description;
 
+use std::collections::BTreeMap;
+
 use splitbrain_core::base::{NodeName, Span, counted};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::Operation;
@@ -16,7 +18,7 @@ use splitbrain_core::wording::CommandFailure;
 use splitbrain_orchestrator::{RunError, SystemPart};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, Duration, Phase, arguments};
-use splitbrain_system::{Inspected, PollPauses, Retries, Settings, names, quoted};
+use splitbrain_system::{Inspected, PollPauses, Retries, Settings, States, names, quoted};
 
 use crate::command::{Command, CommandFacts, Statement, SystemNeed};
 use crate::commands::leaders::detect_leader;
@@ -75,7 +77,7 @@ impl Command for Checkup {
             return experiment
                 .conclude("checkup", CheckOutcome::NotApplicable("the run has failed already".to_owned()));
         }
-        let mut trial = Trial { experiment, servers, client, failover: self.failover };
+        let mut trial = Trial { experiment, servers, client, failover: self.failover, first_dumps: BTreeMap::new() };
         let mut steps = 0;
         for (name, part, step) in STEPS {
             if part.is_some_and(|part| !trial.offers(part)) {
@@ -114,8 +116,8 @@ const STEPS: [(&str, Option<SystemPart>, Step); 9] = [
     ("write", Some(SystemPart::Put), |trial| trial.write()),
     ("read", Some(SystemPart::Get), |trial| trial.read()),
     ("missing key", Some(SystemPart::Get), |trial| trial.read_missing()),
-    ("store", Some(SystemPart::Store), |trial| trial.store()),
-    ("chain", Some(SystemPart::Chain), |trial| trial.chain()),
+    ("store", Some(SystemPart::Store), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Store))),
+    ("chain", Some(SystemPart::Chain), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Chain))),
     ("cas", Some(SystemPart::Cas), |trial| trial.compare_and_set()),
     ("leader", Some(SystemPart::Leader), |trial| trial.leader()),
     ("restart", None, |trial| trial.restart()),
@@ -127,6 +129,8 @@ struct Trial<'e> {
     servers: Vec<NodeName>,
     client: NodeName,
     failover: Option<Span>,
+    /// The stores and chains before the write.
+    first_dumps: BTreeMap<(SystemPart, NodeName), Vec<String>>,
 }
 
 impl Trial<'_> {
@@ -164,6 +168,11 @@ impl Trial<'_> {
         // A slow first election is no reason for the write to fail.
         if self.experiment.consistency() == Consistency::Consensus && self.experiment.settings().polls_leader() {
             self.await_leader()?;
+        }
+        for part in [SystemPart::Store, SystemPart::Chain] {
+            for (server, dump) in if self.offers(part) { self.dump(part)? } else { Vec::new() } {
+                self.first_dumps.extend(dump.shown().ok().map(|entries| ((part, server), entries)));
+            }
         }
         Ok(Ok(counted(self.servers.len() as u64, "server")))
     }
@@ -227,34 +236,49 @@ impl Trial<'_> {
         })
     }
 
-    fn store(&mut self) -> Result<StepResult, RunError> {
-        let result = self.until_caught_up(|trial| {
-            let stores = trial.experiment.client().read_stores(&trial.servers)?;
-            let written = format!("{KEY}: {VALUE}");
-            Ok(check_dumps(
-                stores,
-                |(key, value)| format!("{key}: {value}"),
-                |entry| entry == written,
-                &format!("`{written}`"),
-            ))
-        })?;
-        let Err(problem) = result else { return Ok(result) };
-        // A store may be shown in another form, such as hashes. That is enough to compare servers.
-        let stores = self.experiment.client().read_stores(&self.servers)?;
-        let has_entries = check_dumps(stores, |_| String::new(), |_| true, "").is_ok();
-        Ok(if has_entries {
-            Ok(format!("{}; `expect store` needs {}", problem.found, problem.expected))
+    /// Returns the entries of the store or the chain at each server.
+    fn dump(&mut self, part: SystemPart) -> Result<States<Vec<String>>, RunError> {
+        fn as_texts<T>(dumps: States<Vec<T>>, text_of: fn(&T) -> String) -> States<Vec<String>> {
+            dumps.into_iter().map(|(server, dump)| (server, dump.map(|it| it.iter().map(text_of).collect()))).collect()
+        }
+        let mut client = self.experiment.client();
+        Ok(if part == SystemPart::Store {
+            as_texts(client.read_stores(&self.servers)?, |(key, value)| format!("{key}: {value}"))
         } else {
-            Err(problem)
+            as_texts(client.read_chains(&self.servers)?, ToString::to_string)
         })
     }
 
-    fn chain(&mut self) -> Result<StepResult, RunError> {
-        self.until_caught_up(|trial| {
-            let chains = trial.experiment.client().read_chains(&trial.servers)?;
-            // A block may be shown as its hash.
-            Ok(check_dumps(chains, ToString::to_string, |_| true, "a block for the write"))
-        })
+    /// Requires that the write has changed a part at each server. It may be shown in any form, such as hashes.
+    fn check_dump(&mut self, part: SystemPart) -> Result<StepResult, RunError> {
+        let written = format!("{KEY}: {VALUE}");
+        let expected = "an entry for the write";
+        let mut showing = Vec::new();
+        let mut remark = String::new();
+        for (server, dump) in self.dump(part)? {
+            if dump == Inspected::NotShown {
+                continue;
+            }
+            let entries = match dump.shown() {
+                Ok(entries) => entries,
+                Err(reason) => return Ok(Err(Problem::new(None, format!("{server} {reason}"), expected))),
+            };
+            let shown = quoted(&entries.join("; "));
+            let has_key = entries.contains(&written);
+            if !has_key && self.first_dumps.get(&(part, server)).map_or(entries.is_empty(), |first| *first == entries) {
+                let found =
+                    if entries.is_empty() { "no entry".to_owned() } else { format!("`{shown}`, as before the write") };
+                return Ok(Err(Problem {
+                    may_pass: true,
+                    ..Problem::new(None, format!("at {server}, {found}"), expected)
+                }));
+            }
+            if part == SystemPart::Store && !has_key {
+                remark = format!("; `expect store` needs `{written}`, but {server} shows `{shown}`");
+            }
+            showing.push(server);
+        }
+        Ok(Ok(if showing.is_empty() { "not supported".to_owned() } else { format!("at {}{remark}", names(&showing)) }))
     }
 
     fn leader(&mut self) -> Result<StepResult, RunError> {
@@ -322,28 +346,4 @@ impl Trial<'_> {
         }
         Ok(None)
     }
-}
-
-/// Requires that each server that shows a part has an entry which `is_wanted`.
-fn check_dumps<T>(
-    dumps: Vec<(NodeName, Inspected<Vec<T>>)>,
-    text_of: fn(&T) -> String,
-    is_wanted: impl Fn(&str) -> bool,
-    expected: &str,
-) -> StepResult {
-    let mut showing = Vec::new();
-    for (server, dump) in dumps {
-        if matches!(dump, Inspected::NotShown) {
-            continue;
-        }
-        let entries = dump.shown().map_err(|reason| Problem::new(None, format!("{server} {reason}"), expected))?;
-        let texts: Vec<_> = entries.iter().map(text_of).collect();
-        if !texts.iter().any(|text| is_wanted(text)) {
-            let found =
-                if texts.is_empty() { "no entry".to_owned() } else { format!("`{}`", quoted(&texts.join("; "))) };
-            return Err(Problem { may_pass: true, ..Problem::new(None, format!("at {server}, {found}"), expected) });
-        }
-        showing.push(server);
-    }
-    Ok(if showing.is_empty() { "not supported".to_owned() } else { format!("at {}", names(&showing)) })
 }

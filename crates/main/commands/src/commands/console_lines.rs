@@ -240,7 +240,7 @@ impl Command for DescribeConsole {
                       `refused` says that the operation had no effect, so it is tried again. `unknown` says that the \
                       program has given up. An operation that has timed out keeps waiting for its response. If the program \
                       may never respond, `within` says after how long no response comes anymore. `responses` is the \
-                      number of responses to each operation, if that is more than one; the first counts.\n\n\
+                      number of responses to each operation, if that is more than one.\n\n\
                       For `store` and `chain`, each match of `entry` is one key with its value, or one block. Only its \
                       groups count, so leave timestamps and nonces outside them. With `ok`, the response is complete only \
                       once that has matched. For `leader`, `ok` matches only the leader's response.\n\n\

@@ -42,8 +42,12 @@ struct ConsoleDialogs {
 struct Dialog {
     number: u64,
     typed: String,
+    /// Whether its success has its key, so that it cannot pass for that of another key.
+    names_key: bool,
     /// How many responses it expects after the next one.
     repeats: u64,
+    /// Whether one of its responses has left the result open.
+    may_have_effect: bool,
     /// The patterns in the order in which they are tried.
     patterns: Vec<(Meaning, OutputPattern)>,
     /// When its response can no longer come.
@@ -163,9 +167,9 @@ impl ConsoleDialogs {
         Ok(())
     }
 
-    /// Returns a note for the first line that repeats a response. The next such line may count for a later operation.
+    /// Returns a finding for the first line that repeats a response. The next such line may count for a later operation.
     fn note_surplus(&mut self, node: NodeName, line: &str) -> Option<Finding> {
-        let closed = self.closed.as_ref().filter(|_| !self.has_surplus)?;
+        let closed = self.closed.as_ref().filter(|closed| !self.has_surplus && !closed.names_key)?;
         closed.response_in(line)?;
         self.has_surplus = true;
         let message = format!(
@@ -197,7 +201,14 @@ impl ConsoleDialogs {
             later.missed_line = Some(line.to_owned());
         }
         let dialog = &mut self.open[index];
-        self.responses.entry(dialog.number).or_insert(response);
+        // One server may refuse what another one performs.
+        if dialog.repeats == 0 || !matches!(response.meaning, Meaning::Refused | Meaning::Unknown) {
+            let is_doubtful = dialog.may_have_effect && response.meaning == Meaning::Refused;
+            let meaning = if is_doubtful { Meaning::Unknown } else { response.meaning };
+            self.responses.entry(dialog.number).or_insert(ConsoleResponse { meaning, ..response });
+        } else {
+            dialog.may_have_effect |= response.meaning == Meaning::Unknown;
+        }
         match dialog.repeats.checked_sub(1) {
             Some(fewer) => dialog.repeats = fewer,
             None => self.closed = Some(self.open.remove(index)),
@@ -228,7 +239,9 @@ impl Dialog {
         Self {
             number,
             typed,
+            names_key: line.ok.as_ref().is_some_and(|ok| ok.contains("{key}")),
             repeats: line.repeats,
+            may_have_effect: false,
             patterns,
             expires_at: None,
             missed_line: None,
@@ -289,6 +302,20 @@ mod tests {
     fn a_late_success_does_not_acknowledge_a_later_write() {
         assert_eq!(answered("success", &["noise", "success"]), [(1, Meaning::Written)]);
         assert_eq!(answered("success", &["gave up", "success"]), [(1, Meaning::Unknown), (2, Meaning::Written)]);
+    }
+
+    #[test]
+    fn of_several_responses_a_success_counts() {
+        let line =
+            ConsoleLine { ok: Some("yes".into()), refused: Some("no".into()), repeats: 1, ..ConsoleLine::default() };
+        for (lines, meaning) in
+            [(["no", "yes"], Meaning::Written), (["yes", "no"], Meaning::Written), (["no", "no"], Meaning::Refused)]
+        {
+            let mut dialogs =
+                ConsoleDialogs { open: vec![Dialog::new(1, &line, &put("a"))], ..ConsoleDialogs::default() };
+            assert!(lines.iter().all(|line| dialogs.examine(line)));
+            assert_eq!(dialogs.responses[&1].meaning, meaning, "{lines:?}");
+        }
     }
 
     #[test]

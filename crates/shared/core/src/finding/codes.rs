@@ -343,6 +343,8 @@ codes! {
         WritesNotReadBack = "writes-not-read-back",
         /// A server was still printing at `expect outputs equal`.
         OutputsUnsettled = "outputs-unsettled",
+        /// A console has printed more responses than it had operations.
+        SurplusResponse = "surplus-response",
         /// A program with a restart policy keeps exiting under a fault.
         KeepsExiting = "keeps-exiting",
     }
@@ -763,8 +765,6 @@ codes! {
         ReadFailed = "read-failed",
         /// The servers behind a gateway have no compare-and-set.
         CasLeftOut = "cas-left-out",
-        /// A console has printed more responses than it had operations.
-        SurplusResponse = "surplus-response",
         /// A program has exited because of a disk fault.
         DiskExit = "disk-exit",
         /// A server joins during a partition, and is isolated.

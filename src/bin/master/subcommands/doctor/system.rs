@@ -21,10 +21,12 @@ pub fn examine_system(path: &Path) -> Result<Verdict, ToolError> {
     let promise = promise_of(path)?;
     let files = promise.scenarios();
     let text_of = |name| files.iter().find(|(path, _)| path.ends_with(name)).expect("each suite has this file").1;
-    // The files are not on disk, so a scenario gets the lines that it includes.
+    // The files are not on disk, so a scenario gets the parameters that it uses in place of its `include`.
     let on_system = |name: &Path, text: &str| {
-        let lines = text.lines().map(|line| if line.starts_with("include ") { text_of(SETTINGS) } else { line });
-        let mut source = Source::from_bytes(name.display().to_string(), lines.collect::<Vec<_>>().join("\n").into())?;
+        let is_used = |line: &&str| matches!(line.split(' ').collect::<Vec<_>>()[..], ["param", name, ..] if text.contains(&format!("${name}")));
+        let parameters = text_of(SETTINGS).lines().filter(is_used);
+        let lines: Vec<_> = parameters.chain(text.lines().filter(|line| !line.starts_with("include "))).collect();
+        let mut source = Source::from_bytes(name.display().to_string(), lines.join("\n").into())?;
         source.system = Some(path.to_owned());
         Ok::<_, ToolError>(source)
     };

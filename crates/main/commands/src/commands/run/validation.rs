@@ -37,6 +37,7 @@ impl RunProgram {
             .or_else(|| self.check_access(place))
             .or_else(|| self.check_system_options(&spec, place))
             .or_else(|| self.system_commands().find_map(|(option, words)| check_http_request(option, words, place)))
+            .or_else(|| self.check_shared_port(place))
             .or_else(|| check_hostnames(&spec, place))
             .or_else(|| check_user(&spec, place))
             .or_else(|| self.check_placeholders(place))
@@ -74,6 +75,19 @@ impl RunProgram {
             return Some(Diagnostic::new(text, place).label("give only one way for requests to reach the servers"));
         }
         None
+    }
+
+    /// Refuses a request that would reach one server in the name of all, which would hide their differences.
+    fn check_shared_port(&self, place: SourceSpan) -> Option<Diagnostic> {
+        if self.network != Some(ProgramNetwork::Localhost) || self.servers == Some(1) {
+            return None;
+        }
+        let has_fixed_port = |words: &[String]| {
+            HttpRequest::is_meant_by(words) && HttpRequest::parse(words).is_ok_and(|it| it.port.parse::<u16>().is_ok())
+        };
+        let (option, _) = self.system_commands().find(|(option, words)| *option != "setup" && has_fixed_port(words))?;
+        let error = Diagnostic::new(format!("the request in `{option}` has the same port for all servers"), place);
+        Some(error.label("`network=localhost` shares all ports").help("give each server its own, as in `{id+8000}`"))
     }
 
     fn check_durations(&self, place: SourceSpan) -> Option<Diagnostic> {

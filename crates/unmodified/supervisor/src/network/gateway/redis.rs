@@ -145,7 +145,7 @@ fn role_in(info: &Reply) -> Option<&[u8]> {
 }
 
 fn is_unknown_command(error: &str) -> bool {
-    error.starts_with("ERR unknown command")
+    error.to_lowercase().starts_with("err unknown command")
 }
 
 /// Returns the failure for a reply that is not the one for its command.
