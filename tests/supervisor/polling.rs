@@ -70,6 +70,13 @@ fn work_is_quick_whatever_it_polls() {
 
 #[needs(cc, ptrace)]
 #[test]
+#[ignore = "slow"]
+fn work_that_yields_in_each_round_is_quick() {
+    assert_work_is_quick(&c_loops(), "yield", 100_000);
+}
+
+#[needs(cc, ptrace)]
+#[test]
 fn a_wait_is_cheap_whatever_it_polls() {
     for poll in sample(7, ["exists", "reopen", "tail", "either", "poll", "yield", "nap"]) {
         let wait = last_loop(&c_loops(), &format!("{poll} wait {WAIT_SECONDS}"));

@@ -89,7 +89,9 @@ pub enum LimitReached {
 fn advice_on_time(busy: Option<NodeName>) -> String {
     match busy {
         Some(node) => {
-            format!(" while waiting for {node}; use --step-limit to stop a hung node sooner and see its last input")
+            format!(
+                " while waiting for {node}; if it waits in a loop, add a sleep there, or use --step-limit to stop it sooner and see its last input"
+            )
         }
         None => "; raise the limit, or use -v to see what is slow".to_owned(),
     }

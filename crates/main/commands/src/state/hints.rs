@@ -225,7 +225,8 @@ impl Hints {
                 let tenths = paused.0 / 100_000;
                 let seconds = format!("{}.{}", tenths / 10, tenths % 10);
                 let text = format!(
-                    "splitbrain has paused {node} {name} for at least {seconds} s in a loop that never blocks, {location}"
+                    "splitbrain has paused {node} {name} for at least {seconds} s in a loop that never blocks, {location}; \
+                     if it is working, let it sleep now and then"
                 );
                 hints.push(Hint { text: on_one_line(&text).into_owned(), cause: None });
             }

@@ -37,6 +37,7 @@ impl Tariff {
         use CallKind::{ClockRead, NewText, Syscall, Yield};
         let (least, calls) = match (kind, evidence) {
             (ClockRead | Syscall | Yield, Evidence::Waits) => return None,
+            (Yield, Evidence::Works) => (16 * MICROSECOND, 1 << 18),
             (Yield, _) => (250 * MICROSECOND, 1 << 14),
             (ClockRead, Evidence::Allocates) => (1, 1 << 19),
             (ClockRead, Evidence::Changes | Evidence::Approaches) => (1, 1 << 22),
