@@ -38,7 +38,8 @@ fn a_node_that_hangs_is_named() {
     let (_, output) = with_sufficient_limit("waiting for s0", |seconds| limited(seconds, &[], script));
     assert!(
         output.contains(
-            "of real time (--wall-limit) while waiting for s0; use --step-limit to stop a hung node sooner and see \
+            "of real time (--wall-limit) while waiting for s0; if it waits in a loop, add a sleep there, or use \
+             --step-limit to stop it sooner and see \
              its last input\n  while executing standard input:2: joinServer 0\n"
         ),
         "{output}"

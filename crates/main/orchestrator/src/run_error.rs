@@ -90,7 +90,8 @@ fn advice_on_time(busy: Option<NodeName>) -> String {
     match busy {
         Some(node) => {
             format!(
-                " while waiting for {node}; if it waits in a loop, add a sleep there, or use --step-limit to stop it sooner and see its last input"
+                " while waiting for {node}; if it waits in a loop, add a sleep there, or use --step-limit to stop it \
+                 sooner and see its last input"
             )
         }
         None => "; raise the limit, or use -v to see what is slow".to_owned(),
