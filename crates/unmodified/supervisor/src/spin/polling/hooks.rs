@@ -231,6 +231,10 @@ impl Supervisor {
         };
         match check.add_poll(tid, registers, process.memory.as_user(tid), are_equal) {
             None => self.loop_mut(tid).check = Some(check),
+            // Its location is known already.
+            Some(true) if !self.tasks[tid].spin.pace.is_first_observation() => {
+                self.tasks[tid].spin.pace.end_observation(WindowSummary::default(), 0, self.clock.now());
+            }
             // Single steps need this signal, so nothing can tell whether the thread works.
             Some(recurs) if is_ignored(tid.as_pid(), Signal::SIGTRAP) => {
                 let evidence = if recurs { Evidence::Waits } else { Evidence::Changes };
