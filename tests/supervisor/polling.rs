@@ -190,7 +190,7 @@ fn waits_are_cheap_and_work_is_quick_in_five_languages() {
             assert_work_is_quick(&program, poll, rounds);
         }
         let print = if program == c_loops() { "count" } else { "print" };
-        assert!(last_loop(&program, &format!("{print} wait 1")).rounds < 40_000, "{program}");
+        assert!(last_loop(&program, &format!("{print} wait 1")).rounds < 20_000, "{program}");
         assert_work_is_quick(&program, print, 30_000);
     }
 }

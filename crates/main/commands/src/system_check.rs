@@ -136,7 +136,10 @@ impl SystemCheck {
 
     /// Refuses a cluster of a size that the program does not support.
     fn check_size(&self, statement: &Statement) -> Option<Diagnostic> {
-        let wanted = self.spec.as_ref()?.servers.filter(|_| statement.command.phase == Phase::ClusterSetup)?;
+        if statement.command.phase != Phase::ClusterSetup {
+            return None;
+        }
+        let wanted = self.spec.as_ref()?.servers?;
         let mut joined = Settings::default();
         statement.action.prepare(&mut joined);
         let count = joined.members.len() as u64;

@@ -70,7 +70,7 @@ impl Command for Checkup {
         let earlier_failures = experiment.judge().failures().len();
         let servers = experiment.system().replicas();
         let client = experiment.cluster().node_names().into_iter().find(|node| !node.is_server());
-        let Some(client) = client.filter(|_| !servers.is_empty()) else {
+        let (Some(client), false) = (client, servers.is_empty()) else {
             return experiment.conclude("checkup", CheckOutcome::no_evidence("`checkup` needs a server and a client"));
         };
         if earlier_failures > 0 {
@@ -300,7 +300,7 @@ impl Trial<'_> {
     /// Kills and restarts one server. If that is the leader, measures how long the others take to replace it.
     fn restart(&mut self) -> Result<StepResult, RunError> {
         let can_fail_over = self.experiment.consistency() == Consistency::Consensus && self.servers.len() > 2;
-        let leader = self.experiment.cluster().leader().filter(|_| can_fail_over);
+        let leader = if can_fail_over { self.experiment.cluster().leader() } else { None };
         let server = leader.unwrap_or(self.servers[self.servers.len() - 1]);
         self.experiment.cluster_mut().die(server, Death::Killed)?;
         handle_node_exits(self.experiment)?;

@@ -265,8 +265,10 @@ impl PollingLoop {
     fn price_of(&self, call: Call, standing: Standing) -> Nanoseconds {
         match call {
             Call::Yield => standing.price_of(CallKind::Yield),
-            Call::Write { lines: lines @ 1.., .. } => standing
-                .price_of_batch(if self.recent.contains(&call) { CallKind::Syscall } else { CallKind::NewText }, lines),
+            Call::Write { lines: lines @ 1.., .. } => standing.price_of_batch(
+                if self.recent.contains(&call) { CallKind::RepeatedText } else { CallKind::NewText },
+                lines,
+            ),
             Call::Write { .. } | Call::ReadClock | Call::Request(_) | Call::Input => {
                 standing.price_of(CallKind::Syscall)
             }

@@ -20,6 +20,8 @@ pub(super) enum CallKind {
     Syscall,
     /// A new line in the node's output. It may have a counter of attempts, or a result of work.
     NewText,
+    /// A line that the loop has printed before.
+    RepeatedText,
     /// A lock may yield a fixed number of times before it blocks, which looks like work.
     Yield,
 }
@@ -34,19 +36,19 @@ struct Tariff {
 impl Tariff {
     /// Returns `None` if the call has the highest price.
     fn of(kind: CallKind, evidence: Evidence) -> Option<Self> {
-        use CallKind::{ClockRead, NewText, Syscall, Yield};
+        use CallKind::{ClockRead, NewText, RepeatedText, Syscall, Yield};
         let (least, calls) = match (kind, evidence) {
-            (ClockRead | Syscall | Yield, Evidence::Waits) => return None,
+            (ClockRead | Syscall | RepeatedText | Yield, Evidence::Waits) => return None,
             (Yield, Evidence::Works) => (16 * MICROSECOND, 1 << 18),
             (Yield, _) => (250 * MICROSECOND, 1 << 14),
             (ClockRead, Evidence::Allocates) => (1, 1 << 19),
             (ClockRead, Evidence::Changes | Evidence::Approaches) => (1, 1 << 22),
             (ClockRead, Evidence::Works) => (1, 1 << 27),
-            (Syscall | NewText, Evidence::Works) => (2 * MICROSECOND, 1 << 20),
-            (Syscall | NewText, Evidence::Approaches) => (4 * MICROSECOND, 1 << 18),
+            (Syscall | NewText | RepeatedText, Evidence::Works) => (2 * MICROSECOND, 1 << 20),
+            (Syscall | NewText | RepeatedText, Evidence::Approaches) => (4 * MICROSECOND, 1 << 18),
             (Syscall, Evidence::Allocates) => (16 * MICROSECOND, 1 << 15),
             (Syscall, Evidence::Changes) => (16 * MICROSECOND, 1 << 16),
-            (NewText, _) => (64 * MICROSECOND, 1 << 16),
+            (NewText | RepeatedText, _) => (64 * MICROSECOND, 1 << 16),
         };
         Some(Self { least, calls })
     }
@@ -72,7 +74,7 @@ impl Standing {
     pub fn price_of_batch(self, kind: CallKind, count: u64) -> Nanoseconds {
         let calls_per_pause = match kind {
             CallKind::ClockRead => READS_PER_PAUSE,
-            CallKind::Syscall | CallKind::NewText => SYSCALLS_PER_PAUSE,
+            CallKind::Syscall | CallKind::NewText | CallKind::RepeatedText => SYSCALLS_PER_PAUSE,
             CallKind::Yield => YIELDS_PER_PAUSE,
         };
         let highest = self.pause.div_ceil(calls_per_pause);
