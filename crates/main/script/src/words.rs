@@ -352,7 +352,7 @@ impl<'l> Words<'l> {
                     Some((_, escaped @ ('"' | '\\'))) => text.push(escaped),
                     // Most languages give these a meaning, so they are ambiguous.
                     Some((after, 'n' | 'r' | 't' | 'u' | 'x' | '0')) => {
-                        self.record_error(WordError::UnknownEscape, at..after + 1)
+                        self.record_error(WordError::UnknownEscape, at..after + 1);
                     }
                     Some((_, other)) => text.extend(['\\', other]),
                     // A backslash at the end of the line: the missing quote is reported below.
