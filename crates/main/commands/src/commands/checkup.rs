@@ -181,7 +181,7 @@ impl Trial<'_> {
         let put = Operation::Put { key: KEY.into(), value: VALUE.into() };
         Ok(match self.perform(&put)? {
             Completion::Ok(_) => Ok(put.to_string()),
-            other => Err(Problem::of_operation(&put, &other, "a success")),
+            other @ Completion::Error(_) => Err(Problem::of_operation(&put, &other, "a success")),
         })
     }
 
@@ -228,7 +228,7 @@ impl Trial<'_> {
             {
                 return Ok(Ok("not supported".to_owned()));
             }
-            other => return Ok(Err(Problem::of_operation(&cas, &other, "a success"))),
+            other @ Completion::Error(_) => return Ok(Err(Problem::of_operation(&cas, &other, "a success"))),
         }
         Ok(match self.perform(&cas)? {
             Completion::Error(error) if error.code == ErrorCode::PRECONDITION_FAILED => Ok(cas.to_string()),

@@ -29,7 +29,7 @@ pub fn form_cluster(experiment: &mut Experiment, servers: &[NodeName], limit: Op
         match ended.end {
             CommandEnd::Exited(0) => break,
             CommandEnd::Exited(_) if now < deadline && !ended.was_not_found() => {
-                wait(experiment, pauses.next(now, deadline))?
+                wait(experiment, pauses.next(now, deadline))?;
             }
             CommandEnd::Exited(_) | CommandEnd::TimedOut(_) | CommandEnd::NodeDied => {
                 let command = quoted(&words.join(" "));

@@ -256,7 +256,7 @@ fn describe_silence(question: &Question, limit: Span) -> String {
 fn answer_of_command(ended: &EndedCommand) -> Answer {
     match ended.end {
         CommandEnd::Exited(0) if ended.is_truncated => Err(TOO_LONG.to_owned()),
-        CommandEnd::Exited(0) => Ok(Reply::Output(without_sdk_banner(&ended.output).to_string())),
+        CommandEnd::Exited(0) => Ok(Reply::Output(without_sdk_banner(&ended.output))),
         CommandEnd::Exited(_) if ended.is_request => Err(quoted(&ended.errors)),
         CommandEnd::Exited(code) => {
             let output = ended.output.clone() + &ended.errors;

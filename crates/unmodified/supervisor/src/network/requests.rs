@@ -243,7 +243,7 @@ impl Network {
         let Some((client, request)) = self.requests.open.iter().find(|(_, request)| request.command == Some(id)) else {
             return;
         };
-        let read = |path| without_sdk_banner(&text_of_bytes(&fs::read(path).unwrap_or_default())).to_string();
+        let read = |path| without_sdk_banner(&text_of_bytes(&fs::read(path).unwrap_or_default()));
         let [stdout, stderr] = self.output_paths(id).map(read);
         // A failed command explains itself on stderr, if it uses that.
         let output = if code == 0 || stderr.trim().is_empty() { stdout } else { stderr };

@@ -112,7 +112,7 @@ impl HttpCall {
     fn answer(&self, response: &HttpResponse) -> Result<GatewayAnswer, Failure> {
         let body = text_of_bytes(&response.body);
         let Purpose::Operation(operation, encoding, patterns) = &self.purpose else {
-            return self.result(response.status, &body).map(|result| GatewayAnswer::Output(output_of(result)));
+            return self.result(response.status, &body).map(|result| GatewayAnswer::Output(output_of(&result)));
         };
         let described = describe(response.status, &body);
         let is_success = (200..300).contains(&response.status);
@@ -207,7 +207,7 @@ impl Selected<'_> {
 }
 
 /// Returns what a command would print. Each element of a JSON array gets a line, as each block of a chain must.
-fn output_of(selected: Selected<'_>) -> String {
+fn output_of(selected: &Selected<'_>) -> String {
     let text = selected.text();
     match serde_json::from_str::<Vec<Json>>(&text) {
         Ok(elements) => elements.into_iter().map(|it| Selected::Field(it).text().replace('\n', "\\n") + "\n").collect(),

@@ -65,6 +65,8 @@ pub(super) struct PollingLoop {
     first_pause: Option<Nanoseconds>,
     /// What its calls have cost since the last pause.
     debt: Nanoseconds,
+    /// What is left of its last pause for syscalls, if that has ended early.
+    unpaid: Nanoseconds,
     /// How many reads of the clock the vDSO has been allowed.
     allowed_reads: u64,
     was_observed: bool,
@@ -146,14 +148,18 @@ impl ThreadPace {
         if current.is_new(call) {
             current.new_calls += 1;
             current.debt = 0;
+            current.unpaid = 0;
             let is_known = current.duration(now) >= TIME_TO_LEARN || current.new_calls > MAX_NEW_CALLS;
             if is_known || call == Call::Input {
                 self.end_loop(now);
                 return None;
             }
         } else if !current.is_observed() {
-            if current.debt >= standing.pause {
-                return Some(current.take_debt(now));
+            // Otherwise each tick of a runtime's timer thread would pay for thousands of cheap calls.
+            let carried = current.unpaid.min(standing.pause.saturating_sub(standing.price_of_round()));
+            if current.debt + carried >= standing.pause {
+                current.unpaid = current.take_debt(now) + carried;
+                return Some(current.unpaid);
             }
             current.debt += current.price_of(call, standing);
         }
@@ -233,6 +239,9 @@ impl ThreadPace {
     /// Adds a pause that has ended. Returns the sum of all, if that has grown by an eighth since the last report.
     pub(super) fn add_pause(&mut self, pause: Nanoseconds) -> Option<Nanoseconds> {
         self.paused += pause;
+        if let Some(current) = &mut self.current {
+            current.unpaid = current.unpaid.saturating_sub(pause);
+        }
         if self.paused < FIRST_REPORT_AFTER.max(self.last_report + self.last_report / 8) {
             return None;
         }

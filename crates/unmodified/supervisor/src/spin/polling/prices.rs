@@ -69,6 +69,11 @@ impl Standing {
         self.price_of_batch(kind, 1)
     }
 
+    /// Returns the price of the calls that a thread may make after any pause, so that it notices what has woken it.
+    pub fn price_of_round(self) -> Nanoseconds {
+        SYSCALLS_PER_PAUSE * self.price_of(CallKind::Syscall)
+    }
+
     /// Returns the price of one call that stands for `count`, as a write of many lines does. The instructions between
     /// two calls are paid only once.
     pub fn price_of_batch(self, kind: CallKind, count: u64) -> Nanoseconds {
