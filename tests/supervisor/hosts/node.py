@@ -114,11 +114,11 @@ def order_of_processes():
             signal.setitimer(signal.ITIMER_REAL, 0.001, 0.001)
             for count in range(rounds):
                 os.stat("/run/.")
-                os.access("/run/missing", os.R_OK)
+                os.access(f"/run/missing{count}", os.R_OK)
                 os.getuid(), os.getcwd(), os.listdir(DATA), socket.socket().close()
                 os.write(writer, name)
                 for _ in range(60):
-                    os.getppid()
+                    os.getpid()
                 if count > rounds - 10:
                     time.sleep(0.001)
             os._exit(0)
