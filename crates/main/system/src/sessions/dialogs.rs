@@ -191,7 +191,9 @@ impl ConsoleDialogs {
     fn examine(&mut self, line: &str) -> bool {
         let mut open = self.open.iter().enumerate();
         let Some((index, response)) = open.find_map(|(index, dialog)| Some((index, dialog.response_in(line)?))) else {
-            if let Some(newest) = self.open.last_mut().filter(|_| !line.trim().is_empty()) {
+            if !line.trim().is_empty()
+                && let Some(newest) = self.open.last_mut()
+            {
                 newest.unmatched.push(line.to_owned());
                 newest.unmatched.drain(..newest.unmatched.len().saturating_sub(UNMATCHED_LINES));
             }

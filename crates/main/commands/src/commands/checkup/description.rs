@@ -48,7 +48,8 @@ impl Problem {
 
     /// Returns the lines of the failure, each after a line break.
     pub fn evidence(&self, experiment: &Experiment, client: NodeName, part: Option<SystemPart>) -> String {
-        let role = experiment.settings().leader_command.as_deref().filter(|_| part == Some(SystemPart::Leader));
+        let is_about_leader = part == Some(SystemPart::Leader);
+        let role = if is_about_leader { experiment.settings().leader_command.as_deref() } else { None };
         let spec = experiment.cluster().spec_of(client).or(experiment.settings().server_program.spec());
         let (template, line) = match (role, spec.zip(part)) {
             (Some(words), _) => (Some(words.join(" ")), Some("the line `role`".to_owned())),
