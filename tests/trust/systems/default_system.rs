@@ -3,6 +3,7 @@
 use test_needs::needs;
 
 use super::{assert_says, master, run};
+use crate::support::binary::{Run, golden, master_in};
 use crate::support::project::Project;
 
 /// A store that loses every write.
@@ -44,4 +45,12 @@ fn a_system_sets_the_parameters_of_scripts() {
     let script =
         "param failover = 4s\nparam servers = 3\ncluster servers=$servers\nwait $failover\nexec all \"date +%S\"\n";
     assert_says(&run(&Project::with_files(&[("my-store.txt", system)]), script), 0, "stdout:\ns1: 12\ns2: 12\nstderr");
+}
+
+#[test]
+fn a_run_in_a_subdirectory_does_not_pass_on_the_built_in_servers() {
+    let project = Project::with_files(&[("my-store.txt", BROKEN), ("scripts/a.txt", SCRIPT)]);
+    let run = |arguments: &[&str]| golden(&Run::begin(master_in(&project.join("scripts")).args(arguments), "").end());
+    assert_says(&run(&["a.txt"]), 2, "run `master` in that directory");
+    assert_says(&run(&["--system", "built-in", "a.txt"]), 0, "");
 }

@@ -82,5 +82,5 @@ pub use run::Suite;
 pub use scenario::{ScenarioKind, is_scenario};
 pub use script_files::{foreign_files, scripts_below};
 pub use suite::test;
-pub use system_file::{BUILT_IN, PROJECT_SYSTEM, SystemFile, has_project_system};
+pub use system_file::{BUILT_IN, PROJECT_SYSTEM, SystemFile, has_project_system, nearest_project_system};
 pub use system_owner::claim_for_system;

@@ -41,7 +41,7 @@ impl SystemFile {
         match option {
             Some(path) if path == Path::new(BUILT_IN) => Ok(None),
             Some(path) => Self::find(path).map(Some),
-            None if has_project_system() => Ok(Some(Self { is_default: true, ..Self::find(PROJECT_SYSTEM.as_ref())? })),
+            None if describes_system(PROJECT_SYSTEM.as_ref()) => Self::find_default(PROJECT_SYSTEM.as_ref()).map(Some),
             None => Ok(None),
         }
     }
@@ -50,6 +50,14 @@ impl SystemFile {
     #[must_use]
     pub fn applies_to(&self, script: &Source) -> bool {
         !self.is_default || !parse(&TABLE, script).is_ok_and(|script| own_program(&script.statements).is_some())
+    }
+
+    /// Finds a file that no option has named.
+    ///
+    /// # Errors
+    /// It does not exist.
+    pub fn find_default(path: &Path) -> Result<Self, ToolError> {
+        Ok(Self { is_default: true, ..Self::find(path)? })
     }
 
     /// Finds a file.
@@ -78,11 +86,29 @@ impl SystemFile {
     }
 }
 
-/// Returns whether scripts run on the project's system by default. A file that cannot be read counts, so that its error
-/// is reported, and the built-in servers do not pass in its place.
+/// Returns whether a script needs `--system built-in` to run on the built-in servers here.
 #[must_use]
 pub fn has_project_system() -> bool {
-    let path = Path::new(PROJECT_SYSTEM);
+    nearest_project_system().is_some()
+}
+
+/// Returns the project's system file in the working directory or above it, within the repository.
+#[must_use]
+pub fn nearest_project_system() -> Option<PathBuf> {
+    for directory in std::env::current_dir().ok()?.ancestors() {
+        let path = directory.join(PROJECT_SYSTEM);
+        if describes_system(&path) {
+            return Some(path);
+        }
+        if directory.join(".git").exists() {
+            break;
+        }
+    }
+    None
+}
+
+/// A file that cannot be read counts, so that its error is reported, and the built-in servers do not pass in its place.
+fn describes_system(path: &Path) -> bool {
     let has_command = |source: Source| {
         source.lines().map(|line| line.text.trim()).any(|line| !line.is_empty() && comment_in(line).is_none())
     };

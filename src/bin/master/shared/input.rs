@@ -10,7 +10,7 @@ use rustix::io::ioctl_fionread;
 use splitbrain_commands::TABLE;
 use splitbrain_core::base::input_text::decode;
 use splitbrain_core::base::{ShellCommand, SystemError, ToolError, limits};
-use splitbrain_golden::{BUILT_IN, PROJECT_SYSTEM, SCRIPTS, SystemFile};
+use splitbrain_golden::{BUILT_IN, PROJECT_SYSTEM, SCRIPTS, SystemFile, nearest_project_system};
 use splitbrain_orchestrator::Waits;
 use splitbrain_record::{SCRIPT, TRACE};
 use splitbrain_script::{DivertedInclude, Notation, Source, diverted_includes, nearest};
@@ -78,15 +78,24 @@ pub fn system_of(
     path: Option<&Path>,
     parameters: &ParameterOptions,
 ) -> Result<Option<PathBuf>, ToolError> {
-    let system = SystemFile::chosen_by(parameters.system.as_deref())?;
-    let Some(system) = system.filter(|system| system.applies_to(script)) else { return Ok(None) };
-    if system.is_default {
-        // The script in a run directory has the lines of its system, if it had one.
-        if path.is_some_and(|path| path.ends_with(SCRIPT) && path.with_file_name(TRACE).exists()) {
-            return Ok(None);
-        }
-        note_default_system();
+    if parameters.system.is_some() {
+        return Ok(SystemFile::chosen_by(parameters.system.as_deref())?.map(|system| system.path));
     }
+    let Some(nearest) = nearest_project_system() else { return Ok(None) };
+    let default = SystemFile::find_default(&nearest)?;
+    // The script in a run directory has the lines of its system, if it had one.
+    let is_saved = path.is_some_and(|path| path.ends_with(SCRIPT) && path.with_file_name(TRACE).exists());
+    if is_saved || !default.applies_to(script) {
+        return Ok(None);
+    }
+    // Its commands start in the working directory, so they would not find their files.
+    let Some(system) = SystemFile::chosen_by(None)? else {
+        return Err(ToolError::usage(format!(
+            "{} describes this project's system; run `master` in that directory, or add `--system {BUILT_IN}`",
+            nearest.display()
+        )));
+    };
+    note_default_system();
     Ok(Some(system.path))
 }
 
