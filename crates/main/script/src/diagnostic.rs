@@ -311,6 +311,13 @@ impl Diagnostics {
         self.add(make);
     }
 
+    /// Appends a line to the help of the error after the first `count`, if there is one and it is kept.
+    pub(super) fn add_help_since(&mut self, count: usize, help: &str) {
+        if let Some(error) = self.kept.get_mut(count) {
+            *error = error.clone().more_help(help);
+        }
+    }
+
     /// Removes all errors but the first `count`.
     pub(super) fn keep_first(&mut self, count: usize) {
         // Errors beyond the limit were counted but not kept.

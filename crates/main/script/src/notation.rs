@@ -9,8 +9,9 @@ use crate::words::SPACES;
 pub(super) const SECTIONS: [&str; 3] = ["cluster", "network", "steps"];
 
 /// The commands that may be top-level keys too, because they describe a system. They are executed before the sections.
-pub(super) const HEADER: [&str; 4] = ["date", RUN, "role", CONSOLE];
+pub(super) const HEADER: [&str; 4] = ["date", RUN, ROLE, CONSOLE];
 pub(super) const RUN: &str = "run";
+pub(super) const ROLE: &str = "role";
 pub(super) const CONSOLE: &str = "console";
 
 /// An example of a script in YAML with all sections.

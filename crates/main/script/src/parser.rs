@@ -9,6 +9,7 @@
 mod console;
 mod definitions;
 mod guesses;
+mod line_breaks;
 mod optional;
 mod order;
 mod parsed_lines;
@@ -24,6 +25,7 @@ use splitbrain_core::base::{NodeName, limits};
 
 use crate::arguments::{ArgumentReader, ParsedLine};
 use crate::command::CommandInfo;
+use crate::continuation::logical_lines;
 use crate::diagnostic::{Diagnostic, DiagnosticReport, Diagnostics};
 use crate::doubtful_words::DoubtfulWords;
 use crate::excerpt::boundary_before;
@@ -34,6 +36,7 @@ use crate::parser::order::{OuterCommand, PlacedCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
 use crate::parser::skipped_checks::warn_of_skipped_checks;
 use crate::quoting::begins_comment;
+use crate::reference::SourceSpan;
 use crate::remarks::{LineRemarks, Remarks};
 use crate::source::{FIRST_LINE, OriginalLines, Source};
 use crate::source_line::{LineOrigin, SourceLine};
@@ -151,6 +154,8 @@ pub struct LineParser<A: 'static> {
     pub(super) comment: Option<usize>,
     /// Whether the last line defined a name, which may change the meaning of later lines.
     has_defined: bool,
+    /// The last command that a line has named.
+    previous_command: Option<&'static CommandInfo>,
 }
 
 impl<A> LineParser<A> {
@@ -165,11 +170,13 @@ impl<A> LineParser<A> {
             diagnostics: Diagnostics::default(),
             comment: None,
             has_defined: false,
+            previous_command: None,
         }
     }
 
     /// Parses the next line of a prompt or console, without its line end. Returns `None` if the line is blank or a
-    /// comment, or if the script has ended.
+    /// comment, or if the script has ended. The lines of a [continued](crate::Continuation) command are passed together,
+    /// separated by line feeds, with the number of the first.
     ///
     /// # Errors
     /// Returns the errors of the line.
@@ -191,7 +198,13 @@ impl<A> LineParser<A> {
                 *self = before;
                 Ok(statement)
             }
-            Err(_) => Err(errors.into_iter().map(|error| error.with_look_alike_help(text)).collect()),
+            Err(_) => {
+                let explain = |error: Diagnostic| {
+                    let line = text.split('\n').nth(error.place.line.saturating_sub(line_number));
+                    error.with_look_alike_help(line.unwrap_or(text))
+                };
+                Err(errors.into_iter().map(explain).collect())
+            }
         }
     }
 
@@ -214,6 +227,9 @@ impl<A> LineParser<A> {
 
     /// Parses a line without replacing look-alikes.
     fn parse_verbatim(&mut self, number: usize, text: &str) -> Result<Option<Statement<A>>, Vec<Diagnostic>> {
+        let lines = (number..).zip(text.split('\n')).map(|(at, text)| SourceLine::new(at, text, LineOrigin::Prompt));
+        let joined = logical_lines(lines).next().and_then(|line| line.joined).filter(|_| self.console.is_none());
+        let text = joined.as_ref().map_or(text, |joined| &joined.text);
         let statement = match self.console {
             None => self.read_line(SourceLine::new(number, text, LineOrigin::Prompt)),
             Some(node) => {
@@ -224,7 +240,13 @@ impl<A> LineParser<A> {
             return Ok(statement);
         }
         let mut errors = std::mem::take(&mut self.diagnostics).into_kept();
+        let as_typed = |place: SourceSpan| match &joined {
+            Some(joined) if place.line == number => joined.place(place.range()),
+            Some(_) | None => place,
+        };
         for error in &mut errors {
+            error.place = as_typed(error.place);
+            error.also = error.also.take().map(|(place, what)| (as_typed(place), what));
             // No line has joined the nodes of a standalone cluster, so a note has nothing to show.
             error.also.take_if(|(place, _)| *place == NOWHERE);
         }
@@ -259,17 +281,26 @@ impl<A> LineParser<A> {
     ) -> Result<(), TryReserveError> {
         let remarks = source.lines().filter(|line| remark(line.text).is_some()).count();
         parsed.reserve(source.lines().count() - remarks, remarks)?;
-        for line in source.lines() {
+        for logical in source.logical_lines() {
+            let line = logical.line();
             parsed.check_memory(line.text)?;
             if let Some(remark) = remark(line.text) {
                 parsed.add_remark(line.number, remark.map(Box::from))?;
             } else if self.ended() {
                 // Lines after the end of the script are kept as comments, so that the formatter can write them again.
-                parsed.add_remark(line.number, Some(as_comment(line.text)))?;
+                for line in logical.physical_lines() {
+                    parsed.add_remark(line.number, Some(as_comment(line.text)))?;
+                }
             } else {
+                for comment in logical.inner_comments() {
+                    parsed.add_remark(line.number, Some(comment.into()))?;
+                }
                 self.comment = None;
-                if let Some(statement) = self.read_line(line) {
-                    parsed.add_statement(line.text, statement);
+                match self.read_line(line) {
+                    // Commands that begin with the same line may differ in the next, so they share nothing.
+                    Some(statement) if logical.joined.is_some() => parsed.statements.push(statement),
+                    Some(statement) => parsed.add_statement(logical.first().text, statement),
+                    None => {}
                 }
                 if self.take_has_defined() {
                     parsed.forget_lines();
@@ -322,6 +353,7 @@ impl<A> LineParser<A> {
         let name = command_name(line.text, 0)?;
         let statement = self.read_from(line, name.clone(), None);
         self.explain_guess(line, before);
+        self.explain_line_break(line, &name, before);
         self.explain_second_command(line, before);
         if statement.is_none() {
             self.known.note_attempted_name(line.text);
@@ -346,6 +378,7 @@ impl<A> LineParser<A> {
         let TypedCommand { line, node, name } = typed;
         let found = self.find_command(typed)?;
         let command = &found.entry.info;
+        self.previous_command = Some(command);
         let before = self.diagnostics.count();
         let place = line.place(node.as_ref().unwrap_or(name).range.start..found.end);
         if let Some(outer) = outer {

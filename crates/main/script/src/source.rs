@@ -16,6 +16,7 @@ use splitbrain_core::base::input_text::{
 use splitbrain_core::base::limits;
 
 use crate::assignment::Assignment;
+use crate::continuation::{LogicalLine, logical_lines};
 use crate::diagnostic::{Diagnostic, DiagnosticReport};
 use crate::notation::Notation;
 use crate::reference::SourceSpan;
@@ -84,8 +85,12 @@ impl Source {
     pub(super) fn without_look_alikes(&self, is_meant: impl Fn(usize) -> bool) -> Option<(Self, OriginalLines<'_>)> {
         // Most scripts have no such character at all.
         first_disguised(&self.text)?;
-        let lines = self.lines().filter(|line| is_meant(line.number) && first_disguised(line.text).is_some());
-        let lines: BTreeMap<_, _> = lines.map(|line| (line.number, line.text)).collect();
+        let mut lines = BTreeMap::new();
+        // The quotes of a continued command may be on other lines than its error.
+        for logical in self.logical_lines().filter(|it| it.physical_lines().any(|line| is_meant(line.number))) {
+            let disguised = logical.physical_lines().filter(|line| first_disguised(line.text).is_some());
+            lines.extend(disguised.map(|line| (line.number, line.text)));
+        }
         if lines.is_empty() {
             return None;
         }
@@ -139,7 +144,12 @@ impl Source {
         wanted.map(|line| (line.number, line.text.to_owned())).collect()
     }
 
-    /// Returns all lines with their numbers.
+    /// Returns each line together with those that continue it.
+    pub(super) fn logical_lines(&self) -> impl Iterator<Item = LogicalLine<'_>> {
+        logical_lines(self.lines())
+    }
+
+    /// Returns all lines with their numbers, as they are written.
     pub fn lines(&self) -> impl Iterator<Item = SourceLine<'_>> {
         self.text
             .split_terminator('\n')

@@ -37,7 +37,8 @@ pub(super) enum LineOrigin<'t> {
     Order,
     /// The line was composed from the parts of a script in YAML.
     Mapped(&'t MappedLine),
-    /// The line is part of a script in lines, with the values of its parameters and counters.
+    /// The line is part of a script in lines. It was joined from several, or has the values of its parameters and
+    /// counters.
     Expanded(&'t MappedLine),
     /// The line was typed at the console of a standalone node.
     Standalone,
@@ -67,6 +68,11 @@ impl<'t> SourceLine<'t> {
 
     pub(super) fn is_order(&self) -> bool {
         matches!(self.origin, LineOrigin::Order)
+    }
+
+    /// Returns whether a command can continue on the next line where this line comes from.
+    pub(super) fn may_have_breaks(&self) -> bool {
+        matches!(self.origin, LineOrigin::Script | LineOrigin::Expanded(_) | LineOrigin::Prompt)
     }
 
     /// Returns whether the line was composed from a script in YAML.
@@ -125,7 +131,7 @@ impl<'t> SourceLine<'t> {
     }
 }
 
-/// A line composed from the parts of a script in YAML, with the place of each part.
+/// A line composed from the parts of a script in YAML, or from continued lines, with the place of each part.
 ///
 /// Invariants:
 /// 1. The line has at least one part when a place is requested. Parts are in the order of the line and do not overlap.
@@ -182,6 +188,12 @@ impl MappedLine {
         if let Some(&LinePart { place: before, .. }) = self.parts.last() {
             self.glue(text, SourceSpan { start: before.end, ..before });
         }
+    }
+
+    /// Returns the byte of a joined line at which this place in the script begins.
+    pub(super) fn byte_at(&self, place: SourceSpan) -> usize {
+        let part = self.parts.iter().find(|part| part.place.line == place.line).expect("the place is in this line");
+        part.range.start + place.start - part.place.start
     }
 
     /// Returns the place of the bytes `range` in the script. If they come from several lines of the script, the place

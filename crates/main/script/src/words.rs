@@ -123,6 +123,8 @@ pub(super) struct Words<'l> {
     pub(super) end: usize,
     /// Whether a word began with a quote that has no special meaning there.
     pub(super) saw_ordinary_quote: bool,
+    /// Whether the line has ended before the closing quote of a text.
+    pub(super) ends_in_quotes: bool,
     /// The first syntax error, with its place in the line.
     pub(super) error: Option<(WordError, Range<usize>)>,
 }
@@ -144,7 +146,15 @@ impl<'l> Words<'l> {
     /// after a space.
     pub(super) fn after(line: &'l str, head: &Word<'_>, parenthesis: SeparateParenthesis) -> Self {
         let end = head.range.end;
-        let mut words = Self { line, at: end, form: Form::Plain, end, saw_ordinary_quote: false, error: None };
+        let mut words = Self {
+            line,
+            at: end,
+            form: Form::Plain,
+            end,
+            saw_ordinary_quote: false,
+            ends_in_quotes: false,
+            error: None,
+        };
         let touches_name = words.rest().starts_with('(');
         words.skip_spaces();
         if words.rest().starts_with('(') && (touches_name || parenthesis == SeparateParenthesis::Error) {
@@ -185,6 +195,21 @@ impl<'l> Words<'l> {
         let mut words = Self::after(line, head, SeparateParenthesis::Word);
         while words.next(WordForm::Text).is_some() {}
         words.comment()
+    }
+
+    /// Skips all words of a command whose arguments may be quoted texts, also after a key: `env="A=1 B=2"`.
+    pub(super) fn skip_texts(&mut self) {
+        while let Some(word) = self.clone().next(WordForm::Plain) {
+            if let Some((key, value)) = word.text.split_once('=')
+                && !key.starts_with('"')
+                && value.starts_with('"')
+            {
+                self.at = word.range.end - value.len();
+            }
+            self.next(WordForm::Text);
+        }
+        // This skips the spaces before a comment.
+        self.next(WordForm::Plain);
     }
 
     /// Returns the next word in parentheses, and skips the separator after it.
@@ -362,6 +387,7 @@ impl<'l> Words<'l> {
             }
         }
         self.at = self.line.len();
+        self.ends_in_quotes = true;
         self.record_error(WordError::MissingQuote, start..self.line.trim_end_matches(SPACES).len());
         text
     }

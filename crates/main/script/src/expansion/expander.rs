@@ -251,12 +251,16 @@ impl<A> Expander<A> {
         let statement = self.parse(&line, frame, index);
         // YAML has removed its own comments.
         let comment = match self.parser.comment {
-            Some(at) if !frame.file.is_yaml() => Some(line.place(at..at).start),
+            Some(at) if !frame.file.is_yaml() => Some(line.place(at..at)),
             _ => None,
         };
-        if let Some(start) = comment {
-            references.retain(|reference| reference.place.start < start);
+        if let Some(comment) = comment {
+            references.retain(|it| (it.place.line, it.place.start) < (comment.line, comment.start));
         }
+        let comment = comment.map(|place| {
+            let (_, line) = self.origins.written(place.line);
+            item.line.byte_at(SourceSpan { line, ..place })
+        });
         if let Err(errors) = self.note_references(references) {
             // What the parser has found in this line follows from the missing value.
             self.parser.diagnostics.keep_first(earlier_errors);

@@ -92,7 +92,8 @@ pub(crate) fn has_directives<A>(table: &Table<A>, source: &Source) -> bool {
     let is_directive = |line: &str| NAMES.contains(&first_word(without_may(line))) || is_guess(first_word(line));
     match source.notation {
         Notation::Lines => {
-            source.lines().take_while(|line| !table.ends_script(line.text)).any(|line| is_directive(line.text))
+            let first_lines = source.logical_lines().map(|logical| logical.first());
+            first_lines.take_while(|line| !table.ends_script(line.text)).any(|line| is_directive(line.text))
         }
         Notation::Yaml => {
             let (steps, _) = yaml::read(table, &source.text, &BTreeSet::new(), &mut Diagnostics::default());
@@ -218,11 +219,15 @@ fn split_lines<A>(table: &Table<A>, source: &Source) -> (Vec<MappedLine>, LineRe
     let mut lines = Vec::new();
     let mut remarks = LineRemarks::new();
     let mut has_ended = false;
-    for line in source.lines() {
+    for logical in source.logical_lines() {
+        let line = logical.first();
         if let Some(remark) = remark(line.text) {
             remarks.push((line.number, remark.map(Box::from)));
         } else if has_ended {
-            remarks.push((line.number, Some(as_comment(line.text))));
+            remarks.extend(logical.physical_lines().map(|line| (line.number, Some(as_comment(line.text)))));
+        } else if let Some(joined) = &logical.joined {
+            remarks.extend(logical.inner_comments().map(|comment| (line.number, Some(comment.into()))));
+            lines.push(joined.clone());
         } else {
             let mut mapped = MappedLine::default();
             mapped.glue(line.text, line.place(0..line.text.len()));

@@ -6,6 +6,7 @@
 use splitbrain_core::base::input_text::{first_disguised, typed};
 
 use crate::command::Phase;
+use crate::continuation::LogicalLine;
 use crate::directives::REPEAT;
 use crate::may::name_without_may;
 use crate::parameter::Syntax;
@@ -20,13 +21,14 @@ const QUOTES: [char; 2] = ['"', '\''];
 pub(super) fn format<A>(table: &Table<A>, source: &Source) -> String {
     let mut text = String::with_capacity(source.text.len());
     let mut blocks = OpenBlocks::default();
-    let mut lines = source.lines().map(|line| line.text);
-    for line in lines.by_ref() {
+    let mut lines = source.logical_lines();
+    for logical in lines.by_ref() {
+        let line = logical.first().text;
         let content = line.trim_start_matches(SPACES);
         if !content.is_empty() {
             let depth = blocks.depth_of(content, line.len() - content.len());
             text += &INDENTATION.repeat(depth);
-            text += &with_single_spaces(table, content);
+            text += &if logical.joined.is_some() { as_written(&logical) } else { with_single_spaces(table, content) };
         }
         text.push('\n');
         if table.ends_script(content) {
@@ -34,11 +36,16 @@ pub(super) fn format<A>(table: &Table<A>, source: &Source) -> String {
         }
     }
     // The lines after the end of the script are free text.
-    for line in lines {
-        text.push_str(line);
-        text.push('\n');
+    for logical in lines {
+        text.extend(logical.physical_lines().flat_map(|line| [line.text, "\n"]));
     }
     text
+}
+
+/// Returns a continued command with the breaks and the alignment that its author has chosen.
+fn as_written(command: &LogicalLine<'_>) -> String {
+    let lines: Vec<_> = command.physical_lines().map(|line| line.text.trim_end_matches(SPACES)).collect();
+    lines.join("\n").trim_start_matches(SPACES).to_owned()
 }
 
 /// The blocks around the current line.

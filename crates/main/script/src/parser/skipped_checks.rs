@@ -22,7 +22,7 @@ pub(super) fn warn_of_skipped_checks<A>(table: &Table<A>, source: &Source, scrip
     }
     let steps;
     let lines: Box<dyn Iterator<Item = SourceLine<'_>>> = match source.notation {
-        Notation::Lines => Box::new(source.lines()),
+        Notation::Lines => Box::new(source.logical_lines().map(|logical| logical.first())),
         Notation::Yaml => {
             steps = yaml::read(table, &source.text, &BTreeSet::new(), &mut Diagnostics::default()).0;
             Box::new(steps.iter().map(SourceLine::of_mapped))

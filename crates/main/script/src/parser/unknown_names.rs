@@ -38,6 +38,9 @@ impl<A> LineParser<A> {
             self.diagnostics.add_hidden();
             return;
         }
+        if let Some(help) = self.help_for_lost_option(typed) {
+            return self.diagnostics.add(|| unknown_command(typed, help));
+        }
         let is_console_or_yaml = meant_console(name).is_some() || name.ends_with(':');
         let near = if is_console_or_yaml {
             None

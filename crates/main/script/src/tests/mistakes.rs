@@ -293,6 +293,7 @@ fn unterminated_string_is_rejected() {
       |
       = help: usage: run "COMMAND"
               example: run "python3 server.py"
+              to continue on the next line, end this one with a space and `\`, with no comment after it
 
     1 error; nothing was started
     "#);

@@ -4,6 +4,7 @@
 
 mod bytes;
 mod consoles;
+mod continuation;
 mod ids;
 mod may;
 mod mistakes;
