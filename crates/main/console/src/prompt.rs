@@ -10,6 +10,7 @@
 //!    that has passed. After any other command it has a comment that it does not repeat the run.
 //! 6. Under consensus, the first joins run together before the next other command, so that each server knows all members.
 //! 7. A delay that would change the earlier lines of a script runs and is saved with `lookahead=off`.
+//! 8. A command that continues on further lines runs after its last one. ^C on an empty line drops it.
 
 use std::cell::Cell;
 use std::io::{self, Write};
@@ -28,7 +29,7 @@ use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{Observer, Sink};
 use splitbrain_orchestrator::{Interruption, Quoted, RunError, SignalEffect};
-use splitbrain_script::{Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
+use splitbrain_script::{Continuation, Diagnostic, DiagnosticReport, LineCompletion, LineParser, Source, UsedKeys};
 
 use crate::colour::{answer_line, has_colours, standard_error, transcript_sink};
 use crate::editor::{ConsoleInput, Typing};
@@ -40,6 +41,8 @@ const NAME: &str = "prompt";
 /// The prompts outside of a block and within one.
 const PROMPT: &str = "> ";
 const PROMPT_IN_BLOCK: &str = "par> ";
+/// The prompt for a line that continues a command.
+const PROMPT_IN_COMMAND: &str = "... ";
 /// The words that can be typed besides commands.
 const BUILTINS: [&str; 2] = ["help", "verbose"];
 /// Words that users of other programs may type in place of `verbose on`.
@@ -175,6 +178,9 @@ struct Session {
     runner: Runner,
     parser: LineParser<Arc<dyn Command>>,
     block: Option<OpenBlock>,
+    continuation: Continuation,
+    /// The lines so far of a command that continues.
+    unfinished: Vec<String>,
     /// The joins that are in the script, but have not run yet.
     deferred: Vec<Statement>,
     requests: RequestCheck,
@@ -236,6 +242,8 @@ impl Session {
             runner,
             parser: LineParser::new(&TABLE),
             block: None,
+            continuation: Continuation::default(),
+            unfinished: Vec::new(),
             deferred: Vec::new(),
             requests: RequestCheck::default(),
             typing,
@@ -266,6 +274,7 @@ impl Session {
             match input {
                 ConsoleInput::Line { text: Ok(line), .. } => self.handle_line(&line)?,
                 ConsoleInput::Line { text: Err(error), .. } => self.reject_unreadable(&error.to_string())?,
+                ConsoleInput::BlockDropped if self.continuation.is_open() => self.drop_unfinished()?,
                 ConsoleInput::BlockDropped => self.drop_block()?,
                 ConsoleInput::End => break,
                 ConsoleInput::Interrupted if follows_interrupt => return Ok(Departure::Interrupted),
@@ -288,7 +297,11 @@ impl Session {
     /// Sets the prompt and the completion for the next line.
     fn prepare_next_line(&self) {
         let in_block = self.parser.in_block();
-        self.typing.set_prompt(if in_block { PROMPT_IN_BLOCK } else { PROMPT }, in_block);
+        if self.continuation.is_open() {
+            self.typing.set_prompt(PROMPT_IN_COMMAND, true);
+        } else {
+            self.typing.set_prompt(if in_block { PROMPT_IN_BLOCK } else { PROMPT }, in_block);
+        }
         // Completion runs on the input thread, so it gets copies.
         let parser = self.parser.clone();
         let keys = self.keys.clone();
@@ -299,6 +312,12 @@ impl Session {
     fn handle_line(&mut self, line: &str) -> Result<(), RunError> {
         self.source.push_line(line);
         self.lines += 1;
+        self.unfinished.push(line.to_owned());
+        self.continuation.note_line(line);
+        if self.continuation.is_open() {
+            return Ok(());
+        }
+        let line = &std::mem::take(&mut self.unfinished).join("\n");
         if self.handle_builtin(&typed(line))? {
             return Ok(self.save_as_comment(line)?);
         }
@@ -309,7 +328,8 @@ impl Session {
     fn handle_command(&mut self, line: &str) -> Result<(), RunError> {
         // A line with an error must not change the parser: it may have begun or ended a block.
         let before = self.parser.clone();
-        let parsed = self.parser.parse_line(self.lines, line);
+        let first_number = self.lines - line.matches('\n').count();
+        let parsed = self.parser.parse_line(first_number, line);
         self.runner.report_all(self.parser.take_warnings().gaps())?;
         let statement = match parsed {
             Ok(Some(statement)) => statement,
@@ -400,6 +420,16 @@ impl Session {
         Ok(statements)
     }
 
+    /// Drops a command whose last line is missing, if there is one. Its lines stay in the script as comments.
+    fn drop_unfinished(&mut self) -> Result<(), SystemError> {
+        if !std::mem::take(&mut self.continuation).is_open() {
+            return Ok(());
+        }
+        let lines = std::mem::take(&mut self.unfinished).join("\n");
+        self.save_as_comment(&lines)?;
+        self.print("the unfinished command was discarded")
+    }
+
     /// Drops the open block, if there is one, and tells the user. Its lines stay in the script as comments.
     fn drop_block(&mut self) -> Result<(), SystemError> {
         let Some(OpenBlock { before, statements: _, unsaved_lines }) = self.block.take() else { return Ok(()) };
@@ -464,6 +494,7 @@ impl Session {
 
     /// Explains why a line cannot be read. It counts as an empty line, so that line numbers stay right.
     fn reject_unreadable(&mut self, why: &str) -> Result<(), RunError> {
+        self.drop_unfinished()?;
         self.source.push_line("");
         self.lines += 1;
         self.save_as_comment("")?;
@@ -488,7 +519,7 @@ impl Session {
 
     /// Writes a line as a comment if it is not a command of scripts, so that the numbers of later lines stay right.
     fn save_as_comment(&mut self, line: &str) -> Result<(), SystemError> {
-        self.save(format_args!("# {}", Quoted::new(line.as_bytes())))
+        line.split('\n').try_for_each(|line| self.save(format_args!("# {}", Quoted::new(line.as_bytes()))))
     }
 
     /// Answers `help`, `help TOPIC`, `help NAME`, `help commands` and `help commands NAME`.
@@ -521,6 +552,9 @@ impl Session {
 
     /// Runs an open block and deferred joins, as if the user had typed the missing lines.
     fn run_pending(&mut self) -> Result<(), RunError> {
+        if self.continuation.is_open() {
+            self.handle_line("")?;
+        }
         if self.block.is_some() {
             self.handle_line("end")?;
         }
