@@ -3,6 +3,7 @@
 //! In doubt it is one: another file that runs as a test fails visibly, but a test that is ignored checks nothing.
 
 use splitbrain_commands::TABLE;
+use splitbrain_script::Continuation;
 
 /// The words that mark a script if a single line or YAML step begins with one.
 const TYPICAL_WORDS: [&str; 6] = ["cluster", "joinServer", "joinClient", "include", "expect", "verify"];
@@ -21,9 +22,15 @@ pub fn has_only_comments(text: &str) -> bool {
     code_lines(text).next().is_none()
 }
 
+/// Returns the lines that are no comments, are not blank, and do not continue a command.
 fn code_lines(text: &str) -> impl Iterator<Item = &str> {
     let is_code = |line: &str| !line.is_empty() && !line.starts_with('#') && !line.starts_with("//");
-    text.lines().filter(move |line| is_code(line.trim()))
+    let mut continuation = Continuation::default();
+    text.lines().filter(move |line| {
+        let continues_command = continuation.is_open();
+        continuation.note_line(line);
+        !continues_command && is_code(line.trim())
+    })
 }
 
 fn is_typical(line: &str) -> bool {
@@ -55,6 +62,7 @@ mod tests {
             "stpes:\n  - cluster: {servers: 3}\n",
             "  cluster servers=1\n  heel\n",
             "# One.\n# Two.\nclutser servers=1\nput c1 a 1\nget c1 a\n",
+            "run \"a \\\n  --b\" \\\n  prot=1\n",
         ] {
             assert!(looks_like_script(text), "{text}");
         }

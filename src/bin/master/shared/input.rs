@@ -13,7 +13,7 @@ use splitbrain_core::base::{ShellCommand, SystemError, ToolError, limits};
 use splitbrain_golden::{BUILT_IN, PROJECT_SYSTEM, SCRIPTS, SystemFile, nearest_project_system};
 use splitbrain_orchestrator::Waits;
 use splitbrain_record::{SCRIPT, TRACE};
-use splitbrain_script::{DivertedInclude, Notation, Source, diverted_includes, nearest};
+use splitbrain_script::{Continuation, DivertedInclude, Notation, Source, diverted_includes, nearest};
 
 use crate::arguments::{MasterArguments, ParameterOptions};
 use crate::shared::output::tell;
@@ -139,12 +139,16 @@ fn read_script(file: fs::File, mut notation: Option<Notation>, extent: Extent) -
         input.read_to_end(&mut bytes)?;
         return Ok(ScriptInput { bytes, after_exit: String::new() });
     }
+    let mut continuation = Continuation::default();
     loop {
         let begin = bytes.len();
         if input.read_until(b'\n', &mut bytes)? == 0 {
             return Ok(ScriptInput { bytes, after_exit: String::new() });
         }
-        let is_exit = str::from_utf8(&bytes[begin..]).is_ok_and(|line| TABLE.ends_script(line.trim_end()));
+        let line = str::from_utf8(&bytes[begin..]).unwrap_or_default().trim_end();
+        // In a continued command, `exit` or `done` may be a word for a shell.
+        let is_exit = !continuation.is_open() && TABLE.ends_script(line);
+        continuation.note_line(line);
         if !is_exit {
             continue;
         }
