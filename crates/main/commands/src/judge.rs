@@ -24,7 +24,7 @@ pub use responses::{OtherWriter, ResponseCheck, by_key};
 pub use unanswered::UnansweredOperations;
 
 use splitbrain_checker::history::Moment;
-use splitbrain_core::base::Verdict;
+use splitbrain_core::base::{Span, Verdict};
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::finding::{Finding, VerdictPolicy, decide};
 
@@ -50,6 +50,8 @@ pub struct Judge {
     other_writers: Vec<OtherWriter>,
     /// The gap that the run has if no write is ever acknowledged.
     first_refusal: Option<Finding>,
+    /// The time for a failover that `checkup` has found necessary, if the script allows less.
+    needed_failover: Option<Span>,
     failures: Vec<ScriptFailure>,
     expects_wrong_data: bool,
     /// The findings that are no failures.
@@ -190,6 +192,14 @@ impl Judge {
     /// Keeps the gap about the first write that was refused without a fault.
     pub fn note_refusal(&mut self, gap: Finding) {
         self.first_refusal.get_or_insert(gap);
+    }
+
+    pub fn note_needed_failover(&mut self, time: Span) {
+        self.needed_failover = Some(time);
+    }
+
+    pub fn needed_failover(&self) -> Option<Span> {
+        self.needed_failover
     }
 
     pub fn take_refusal(&mut self) -> Option<Finding> {

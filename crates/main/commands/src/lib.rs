@@ -52,6 +52,7 @@ mod service_check;
 mod statistics;
 mod summary;
 mod system_check;
+mod system_parameters;
 mod transcript;
 
 pub use check::{
@@ -86,4 +87,5 @@ pub use splitbrain_system::ROUND_PLACEHOLDER;
 pub use state::{EachServes, ServiceGoal, WorkloadRun};
 pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};
+pub use system_parameters::{parameter_of, parameter_of_system, too_few_servers};
 pub use transcript::Transcript;

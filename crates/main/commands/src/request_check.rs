@@ -51,11 +51,11 @@ impl RequestCheck {
         self.system.note(statement);
         let mut joined = Settings::default();
         for one in statement.and_nested() {
-            if let Some(spec) = one.action.node_spec() {
-                self.next = spec.request_kinds();
-                self.next_access = spec.access;
-            }
             one.action.prepare(&mut joined);
+        }
+        if let Some(spec) = self.system.spec() {
+            self.next = spec.request_kinds();
+            self.next_access.clone_from(&spec.access);
         }
         for service in joined.services.all() {
             self.services.add(service);
@@ -109,7 +109,8 @@ impl RequestCheck {
         }
         let best = self.best_of_servers();
         if best < needs.requests && !(needs.client_adapters && self.has_client_adapters()) {
-            return Some(refuse_command(statement));
+            let has_terminals = self.system.spec().is_some_and(|spec| !spec.consoles.is_empty());
+            return Some(refuse_command(statement, has_terminals));
         }
         if let Some(server) = needs.server
             && self.servers.get(&server).is_some_and(|kinds| *kinds < needs.requests)
@@ -178,9 +179,11 @@ fn refuse_server(statement: &Statement, server: &str) -> Diagnostic {
 }
 
 /// Returns the error for a command whose requests no server takes.
-fn refuse_command(statement: &Statement) -> Diagnostic {
+fn refuse_command(statement: &Statement, has_terminals: bool) -> Diagnostic {
     let help = if statement.action.facts().needs.requests == RequestKinds::Any {
         "add `adapter=\"COMMAND\"` to the `run` line; see `master help manual workloads`"
+    } else if has_terminals {
+        "add the lines `console put` and `console get`; see `master help manual system-files`"
     } else {
         "specify how requests reach your servers: on the `run` line, add `adapter=`, `gateway=`, or both `read=` and \
          `write=`; see `master help manual servers`"

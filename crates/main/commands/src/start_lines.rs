@@ -44,6 +44,7 @@ pub fn type_start_lines(experiment: &mut Experiment) -> Result<(), RunError> {
     while typed_at.iter().any(|node| experiment.cluster().is_handling_line(*node))
         && advance_or_idle(experiment, deadline)?
     {}
+    experiment.system_mut().sessions_mut().note_ready_consoles();
     Ok(())
 }
 

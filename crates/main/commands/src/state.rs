@@ -30,6 +30,7 @@ mod role_state;
 mod service;
 mod stacks;
 mod workload;
+mod workload_console;
 
 use std::collections::BTreeMap;
 
@@ -48,6 +49,7 @@ pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, Se
 pub use role_state::RoleState;
 pub use service::{EachServes, MissingService, ServiceGoal};
 pub use workload::{FinishedWorkload, Pace, WorkloadClient, WorkloadRun, Workloads};
+pub use workload_console::WorkloadConsole;
 
 use splitbrain_checker::history::Moment;
 use splitbrain_core::base::log_target::SCRIPT;

@@ -18,6 +18,7 @@ use splitbrain_system::Settings;
 use crate::command::{Statement, SystemNeed};
 use crate::commands::console_lines::LineForm;
 use crate::commands::expectations::Expect;
+use crate::commands::workloads::CallServer;
 
 const MANUAL: &str = "see `master help manual system-files`";
 /// `MAX_ARG_STRLEN` of Linux with pages of 4 KiB, without the final NUL.
@@ -67,6 +68,11 @@ impl SystemCheck {
         }
     }
 
+    /// Returns the program of the last `run` line, with its `console` lines so far.
+    pub fn spec(&self) -> Option<&NodeSpec> {
+        self.spec.as_deref()
+    }
+
     /// Returns whether servers with sockets can be asked who leads, without a `role` line.
     pub fn offers_leader(&self) -> bool {
         self.spec.as_ref().is_some_and(|spec| spec.offers(SystemPart::Leader))
@@ -93,6 +99,7 @@ impl SystemCheck {
                 .check_console_line(one)
                 .or_else(|| self.check_size(one))
                 .or_else(|| self.check_setup(one))
+                .or_else(|| self.check_call(one))
                 .or_else(|| self.check_operation(one));
             if let Some(error) = error.or_else(|| self.check_need(one, must_be_instant)) {
                 return Some(error);
@@ -164,6 +171,14 @@ impl SystemCheck {
         }
         let error = Diagnostic::new("the system has a `setup` command, which only `cluster` runs", statement.place);
         Some(error.help("start the first servers with `cluster servers=N`"))
+    }
+
+    /// Refuses a request for one server, if only the programs of clients take requests.
+    fn check_call(&self, statement: &Statement) -> Option<Diagnostic> {
+        statement.action.downcast::<CallServer>()?;
+        self.spec.as_ref().filter(|spec| spec.types_requests() && !spec.client.is_empty())?;
+        let error = Diagnostic::new("`call` cannot reach these servers", statement.place);
+        Some(error.label("operations are typed at the programs of clients").help("use `put`, `get` or `cas`"))
     }
 
     /// Checks an operation against the system of its client.

@@ -41,6 +41,8 @@ pub struct Case {
     pub protocol: Option<&'static Protocol>,
     /// The values of the parameters that list several. In the name and the directory they precede the protocol.
     pub assignments: Vec<Assignment>,
+    /// The value of `failover` that a prerequisite has measured. Unlike `assignments`, it does not identify the case.
+    pub(super) measured: Option<Assignment>,
     /// The file of `--system`.
     pub(super) system: Option<PathBuf>,
     /// `None` if the script is an ordinary golden test.
@@ -75,6 +77,7 @@ impl Case {
             golden,
             protocol: None,
             assignments: Vec::new(),
+            measured: None,
             system: None,
             has_only_built_in_nodes: false,
         }
@@ -131,6 +134,11 @@ impl Case {
             None => (has_project_system() && !runs_program(self)).then(|| format!("--system={BUILT_IN}")),
         };
         Assignment::options(&self.assignments).chain(system)
+    }
+
+    /// Returns the arguments of `master run` that set the measured parameter.
+    pub(super) fn measured_options(&self) -> impl Iterator<Item = String> {
+        Assignment::options(self.measured.as_slice())
     }
 
     /// Returns the path of the script, followed by its values, and by its protocol if the script is for several.
@@ -372,7 +380,7 @@ pub(super) fn statements(case: &Case) -> Option<Vec<Statement>> {
 }
 
 /// Reads a script with the values of its case. An error is left for the run to report.
-fn source(case: &Case) -> Option<Source> {
+pub(super) fn source(case: &Case) -> Option<Source> {
     let mut source = Source::from_file(&case.script).ok()?;
     source.assignments.clone_from(&case.assignments);
     source.system.clone_from(&case.system);

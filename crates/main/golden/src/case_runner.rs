@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Sender, channel};
 
-use splitbrain_core::base::{SystemError, Verdict};
+use splitbrain_core::base::{Span, SystemError, Verdict};
 use splitbrain_core::finding::{Finding, FindingClass};
 use splitbrain_orchestrator::Interruption;
 use splitbrain_os::children::ResidentChild;
@@ -95,8 +95,17 @@ impl CaseRunner<'_> {
                 CaseOutcome { differences, ..self.without_run(case, CaseStatus::Environment) }
             }
         };
+        if let Some(measured) = case.measured.as_ref().filter(|_| outcome.status.is_failure()) {
+            runs.notices.push(format!("it ran with {measured}, as its prerequisite has measured"));
+        }
         let notice = if runs.notices.is_empty() { None } else { Some(runs.notices.join("; ")) };
         CaseOutcome { wall: runs.wall, notice, ..outcome }
+    }
+
+    /// Runs a prerequisite only for what it measures. If that fails, the scenarios that follow report the cause.
+    pub(super) fn measure_failover(&self, case: &Case) -> Option<Span> {
+        let run = self.starter.run(case, None, false, self.temporary, &mut self.resident.borrow_mut()).ok()?;
+        run.executed()?.outcome.needed_failover
     }
 
     /// Returns the outcome of a case that is not run.

@@ -12,7 +12,8 @@ use crate::run::Suite;
 
 /// Returns the command that runs the script without its golden files, with its own seed or with another.
 pub(super) fn run_command(suite: &Suite, case: &Case, seed: Option<u64>) -> String {
-    with_case(ShellCommand::new("master -v").optional("--seed", seed.as_ref()), suite, case).to_string()
+    let command = ShellCommand::new("master -v").optional("--seed", seed.as_ref());
+    with_case(command, suite, case).arguments(case.measured_options()).to_string()
 }
 
 /// Returns the command that tests the case again.

@@ -18,6 +18,7 @@ use crate::difference::visible;
 use crate::ignore_file::IgnoredEntry;
 use crate::matrix::narrow;
 use crate::named_paths::NamedPaths;
+use crate::scenario::ScenarioKind;
 use crate::script_files::{FoundFiles, all_scripts};
 use crate::skipping::SkipComment;
 use crate::system_file::SystemFile;
@@ -56,6 +57,8 @@ pub(super) struct FoundScripts {
     /// The selected cases, in the byte order of the scripts' paths. Cases of one script are in the order of the
     /// protocols that the script lists. Scripts outside the scripts directory come last.
     pub(super) cases: Vec<Case>,
+    /// The prerequisites in the scripts directory that run on a system, whether they are selected or not.
+    pub(super) prerequisites: Vec<Case>,
     /// The directories of the golden files of all scripts. `None` if only some scripts are selected, and in every shard
     /// but the first.
     pub(super) goldens: Option<BTreeSet<PathBuf>>,
@@ -141,7 +144,18 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
     let left_out = if reports_strays { left_out } else { Vec::new() };
     let has_transcripts = script_cases.iter().any(ScriptCases::has_golden);
-    Ok(FoundScripts { cases, goldens, left_out, accepted_scripts, has_transcripts, ignored_files: ignored.len(), gaps })
+    let is_prerequisite = |case: &&Case| case.scenario == Some(ScenarioKind::Prerequisite) && case.system.is_some();
+    let prerequisites = script_cases.iter().map(|script| &script.base).filter(is_prerequisite).cloned().collect();
+    Ok(FoundScripts {
+        cases,
+        prerequisites,
+        goldens,
+        left_out,
+        accepted_scripts,
+        has_transcripts,
+        ignored_files: ignored.len(),
+        gaps,
+    })
 }
 
 /// Returns the cases that a shard runs, which their positions decide.

@@ -129,7 +129,7 @@ impl RunStarter<'_> {
         // The case is decided as a whole, with the warnings of its comparison and of other seeds.
         let is_for_run = |option: &&String| *option != "--deny-warnings";
         arguments.extend(self.suite.run_options.iter().filter(is_for_run).map(OsString::from));
-        arguments.extend(case.set_options().map(OsString::from));
+        arguments.extend(case.set_options().chain(case.measured_options()).map(OsString::from));
         if let Some(protocol) = case.protocol {
             arguments.push(format!("--protocol={}", protocol.name).into());
         }

@@ -5,12 +5,12 @@
 
 use std::path::Path;
 
-use splitbrain_commands::{ScriptOutcome, find_unmet_need};
+use splitbrain_commands::{ScriptOutcome, find_unmet_need, too_few_servers};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::Code;
 use splitbrain_script::Source;
 
-use crate::case::{Case, conflicts_with_system, statements};
+use crate::case::{Case, conflicts_with_system, source, statements};
 use crate::difference::visible;
 use crate::scenario::{ScenarioKind, comment_in};
 
@@ -72,7 +72,7 @@ fn describe_unmet_need(case: &Case) -> Option<String> {
     if case.scenario? != ScenarioKind::Ordinary {
         return None;
     }
-    find_unmet_need(&statements(case)?).map(|need| visible(&need))
+    too_few_servers(&source(case)?).or_else(|| find_unmet_need(&statements(case)?)).map(|need| visible(&need))
 }
 
 /// Returns what the system lacks for a scenario, if only its run could show that. A run that has seen a bug is never

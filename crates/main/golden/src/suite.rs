@@ -25,7 +25,7 @@ use crate::difference::visible;
 use crate::directory::unreferenced;
 use crate::discovery::{FoundScripts, ScriptSelection, discover};
 use crate::outcome::{CaseOutcome, CaseStatus, UNREFERENCED};
-use crate::prerequisites::{Admission, Prerequisites};
+use crate::prerequisites::{Admission, PrerequisiteResult, Prerequisites};
 use crate::report::Reporters;
 use crate::review::Review;
 use crate::run::{RunStarter, Suite};
@@ -169,7 +169,7 @@ pub fn test(
     reports.begin(&found.cases)?;
     let starter = RunStarter { suite, processes: ChildProcesses::default() };
     let pages = reports.need_pages().then(PageDrawer::default);
-    let prerequisites = Prerequisites::among(&found.cases);
+    let prerequisites = Prerequisites::among(&found.cases, &found.prerequisites);
     let work = |worker: &Worker<'_, Case, Progress>| {
         let runner = CaseRunner {
             interruption,
@@ -217,10 +217,16 @@ pub fn test(
 fn run_after_prerequisites(runner: &CaseRunner<'_>, prerequisites: &Prerequisites<'_>, position: usize, case: &Case) {
     let run = |position, case: &Case| {
         runner.worker.send(Progress::Started(position));
-        runner.report(position, runner.run(case, position))
+        let outcome = runner.run(case, position);
+        let needed_failover = outcome.run.as_ref().and_then(|run| run.needed_failover);
+        PrerequisiteResult { blocks_others: runner.report(position, outcome), needed_failover }
     };
-    match prerequisites.admit(position, case, run) {
-        Admission::Run => _ = run(position, case),
+    let run_prerequisite = |position: Option<usize>, case: &Case| match position {
+        Some(position) => run(position, case),
+        None => PrerequisiteResult { blocks_others: false, needed_failover: runner.measure_failover(case) },
+    };
+    match prerequisites.admit(position, case, run_prerequisite) {
+        Admission::Run(measured) => _ = run(position, &Case { measured, ..case.clone() }),
         Admission::BlockedBy(failed) => {
             let reason = format!("its prerequisite {} did not pass", visible(&failed.name));
             runner.report(position, runner.skip(case, reason));

@@ -28,6 +28,8 @@ pub struct NodeSpec {
     pub client: Vec<String>,
     /// How servers agree, if the script or their `init_ok` has said so.
     pub agreement: Option<Consistency>,
+    /// Whether the servers agree by consensus only on writes, and may answer a read with an earlier value.
+    pub has_stale_reads: bool,
     /// The network of a program that uses TCP or UDP. Without one, it exchanges JSON on stdin and stdout.
     pub network: Option<ProgramNetwork>,
     /// Additional environment variables, as names and values.
@@ -195,11 +197,19 @@ impl NodeSpec {
         }
     }
 
+    /// Returns whether the requests of workloads are typed at consoles: those of its clients if these run a program,
+    /// and otherwise those of its servers.
+    #[must_use]
+    pub fn types_requests(&self) -> bool {
+        self.access.is_none() && [SystemPart::Put, SystemPart::Get].iter().all(|part| self.consoles.contains_key(part))
+    }
+
     /// Returns the requests that reach its servers.
     #[must_use]
     pub fn request_kinds(&self) -> RequestKinds {
         match self.access {
             None if self.network.is_none() => RequestKinds::NodeProtocol,
+            None if self.types_requests() => RequestKinds::KeyValue,
             None => RequestKinds::Nothing,
             Some(Access::Gateway(..) | Access::Commands(_)) => RequestKinds::KeyValue,
             Some(Access::Adapter(_)) => RequestKinds::Any,
@@ -247,7 +257,7 @@ pub enum RequestKinds {
     /// None: the program uses TCP or UDP, and nothing translates requests for it.
     #[default]
     Nothing,
-    /// Those of a key-value store, through a gateway or commands at the server.
+    /// Those of a key-value store, through a gateway, commands at the server, or consoles.
     KeyValue,
     /// Those of all workloads, through an adapter at the server or at a client node.
     Any,
@@ -313,6 +323,12 @@ impl ServerProgram {
             Self::Protocol(protocol) => protocol.consistency,
             Self::User(spec) => spec.agreement.unwrap_or(Consistency::Eventual),
         }
+    }
+
+    /// Returns whether the servers promise ordered writes, but no current reads.
+    #[must_use]
+    pub fn has_stale_reads(&self) -> bool {
+        self.spec().is_some_and(|spec| spec.has_stale_reads)
     }
 
     /// Returns whether the servers may still report in `init_ok` how they agree.

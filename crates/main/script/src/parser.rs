@@ -429,6 +429,7 @@ impl<A> LineParser<A> {
             console,
             is_typed_line: false,
             origin: None,
+            written_at: None,
             is_optional: false,
             is_of_system: false,
             template: None,

@@ -209,6 +209,8 @@ pub struct ParsedCommand<A> {
     pub is_optional: bool,
     /// The file, line and round of a repeated or included command, in words.
     pub origin: Option<Box<str>>,
+    /// Its file and line, if it describes the system of `--system`: `my-store.txt:3`.
+    pub written_at: Option<Box<str>>,
     /// Whether the command comes from the file of `--system`.
     pub is_of_system: bool,
     /// The line with the names of its parameters in place of their values, if it uses any.

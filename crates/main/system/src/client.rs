@@ -94,7 +94,7 @@ impl<K: Timekeeper> SystemClient<'_, K> {
 
     /// Lets clients with a network begin and continue their operations. Returns whether there was anything to do.
     pub fn continue_sessions(&mut self) -> Result<bool, RunError> {
-        let has_acted = self.run_sessions()?;
+        let has_acted = self.run_sessions()? | self.serve_console_requests()?;
         for client in self.sessions.take_indefinite_errors() {
             self.timekeeper.note_indefinite_error(client);
         }

@@ -11,6 +11,7 @@
 //! Deliberately missing: session guarantees, which need the help of servers.
 
 mod attempts;
+mod console_requests;
 mod dialogs;
 mod outcomes;
 
@@ -24,6 +25,7 @@ use splitbrain_protocols::Consistency;
 
 use crate::system::System;
 use attempts::Attempt;
+use console_requests::OpenRequest;
 use dialogs::Dialogs;
 pub use dialogs::fill_in_pattern;
 use outcomes::AttemptEnd;
@@ -42,8 +44,8 @@ pub struct Sessions {
     last_servers: BTreeMap<NodeName, NodeName>,
     /// The clients whose last operation was served, with no fault since.
     served: BTreeSet<NodeName>,
-    /// The server at which the next read of each client is made, outside of its session.
-    directed_reads: BTreeMap<NodeName, NodeName>,
+    /// The server at which the next operation of each client is made, outside of its session.
+    directed_operations: BTreeMap<NodeName, NodeName>,
     /// The clients whose writes have just ended with an error that leaves their result unknown.
     indefinite_errors: Vec<NodeName>,
     /// The number of the last request of any client.
@@ -53,6 +55,9 @@ pub struct Sessions {
     timeouts: BTreeMap<NodeName, String>,
     /// The incarnation of each node at which the `console start` lines were typed.
     greeted: BTreeMap<NodeName, Option<Incarnation>>,
+    /// The incarnation of each node that has finished with those lines.
+    ready_consoles: BTreeMap<NodeName, Option<Incarnation>>,
+    console_requests: Vec<OpenRequest>,
 }
 
 /// One operation of a client.
@@ -68,7 +73,7 @@ struct Session {
     last_error: Option<String>,
     /// Whether the last failed attempt has got a response that says nothing about its result.
     has_got_error: bool,
-    /// The only server that is asked, and only once. The client learns nothing from such a read.
+    /// The only server that is asked, and only once. The client learns nothing from such an operation.
     directed_at: Option<NodeName>,
 }
 
@@ -91,14 +96,19 @@ impl Sessions {
         }
     }
 
+    /// Notes that the programs have responded to their `console start` lines, so that they can take requests.
+    pub fn note_ready_consoles(&mut self) {
+        self.ready_consoles.clone_from(&self.greeted);
+    }
+
     /// Returns why the last finished operation of a client has timed out, if it has.
     pub fn last_timeout_of(&self, client: NodeName) -> Option<&str> {
         self.timeouts.get(&client).map(String::as_str)
     }
 
-    /// Sends the next operation of an idle client, which must be a read, to this server alone.
-    pub(crate) fn direct_next_read(&mut self, client: NodeName, server: NodeName) {
-        self.directed_reads.insert(client, server);
+    /// Sends the next operation of an idle client to this server alone, and only once.
+    pub fn direct_next_operation(&mut self, client: NodeName, server: NodeName) {
+        self.directed_operations.insert(client, server);
     }
 
     pub(crate) fn take_indefinite_errors(&mut self) -> Vec<NodeName> {
@@ -113,7 +123,8 @@ impl Sessions {
 
     /// Returns when a client must next act without an event.
     pub fn next_due(&self, cluster: &SimulatedCluster) -> Option<Time> {
-        self.open.values().map(|session| session.next_due(cluster)).min()
+        let of_consoles = self.console_requests.iter().filter_map(OpenRequest::next_due);
+        self.open.values().map(|session| session.next_due(cluster)).chain(of_consoles).min()
     }
 }
 
@@ -193,8 +204,8 @@ impl System {
         self.require_supervisor(client, "send requests from")?;
         let now = self.cluster.now();
         let probe_time = Span(self.settings.operation_limit().0 / 2);
-        let probe_until = self.needs_probe(client, &operation).then_some(now + probe_time);
-        let directed_at = self.sessions.directed_reads.remove(&client);
+        let directed_at = self.sessions.directed_operations.remove(&client);
+        let probe_until = (directed_at.is_none() && self.needs_probe(client, &operation)).then_some(now + probe_time);
         let session = Session {
             id,
             operation,

@@ -41,6 +41,8 @@ pub struct ClientCommands {
     pub missing: Option<String>,
     /// The regular expression for the response that the key of a `cas` has another value.
     pub mismatch: Option<String>,
+    /// The regular expression for the errors which prove that an operation had no effect.
+    pub refused: Option<String>,
 }
 
 impl ClientCommands {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{
     Script, Statement, TABLE, check, client_programs, find_unmet_need, joined_nodes, parse_checked, snapshot_names,
+    too_few_servers,
 };
 use splitbrain_core::base::{SystemError, ToolError, parse_decimal};
 use splitbrain_golden::{ScenarioKind, SystemFile, compares_output, file_name, is_scenario, is_script, scripts_below};
@@ -115,6 +116,9 @@ fn unmet_need(path: &Path, program: Option<&str>, system: Option<&SystemFile>) -
     let mut source = Source::from_file(path).ok()?;
     let system = system.filter(|system| system.applies_to(&source));
     source.system = system.map(|system| system.path.clone());
+    if let Some(reason) = too_few_servers(&source) {
+        return Some(reason);
+    }
     let mut script = script::parse(&TABLE, &source).ok()?;
     if let Some(program) = program {
         let text = with_program(&mut script, program).ok()?;

@@ -414,7 +414,7 @@ impl<'j> GradedRun<'j> {
         let RunGrade::Failed { reason, .. } = &grade else { return Some(grade) };
         // Commands fail when the sandbox ends a server, but that makes no read stale.
         let is_wrong_read = |failure: &&ScriptFailure| {
-            matches!(failure.finding.code, Code::Linearizable | Code::Sequential | Code::Sessions)
+            matches!(failure.finding.code, Code::Linearizable | Code::Ordered | Code::Sequential | Code::Sessions)
         };
         let wrong_reads = self.outcome.failures.iter().filter(is_wrong_read);
         Some(failed_also(reason, wrong_reads.map(|failure| failure.finding.message.clone())))

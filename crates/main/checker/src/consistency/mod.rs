@@ -6,7 +6,7 @@
 //! `ordered.rs` and `counter.rs` do without trying where the responses show enough. `linearizable.rs` chooses among
 //! these. `sequential.rs` looks for an order that need not agree with real time. `verdict.rs` checks a whole history,
 //! and `wrong_answer.rs` describes the response that nothing explains. `sessions.rs` checks what an eventually
-//! consistent store promises a client.
+//! consistent store promises a client. `stale_reads.rs` allows for reads from replicas that lag.
 //!
 //! Deliberately missing: how a history came about. It may be that of a run, or of any other tool.
 
@@ -20,6 +20,7 @@ mod register;
 mod search;
 mod sequential;
 mod sessions;
+mod stale_reads;
 mod stamped_writes;
 mod text_hash;
 mod verdict;
@@ -28,6 +29,7 @@ mod wrong_answer;
 pub use key::Budget;
 pub use operation::ModelName;
 pub use sessions::{has_only_justified_refusals, judge_sessions};
+pub use stale_reads::{ORDERED, without_stale_reads};
 pub use verdict::{
     Explanation, Guarantee, HistoryVerdict, Question, explanation, impossible_answer, judge, verdict_word,
 };

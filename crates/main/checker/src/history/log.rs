@@ -243,7 +243,7 @@ impl History {
         let mut server = to;
         if let Some(fields) = body.as_object_mut() {
             msg_id = fields.remove("msg_id").unwrap_or_default();
-            // A request to an adapter at a client node names its server in the body.
+            // A request to an adapter or a console at a client node names its server in the body.
             if !to.is_server()
                 && let Some(Json::String(name)) = fields.remove(SERVER_FIELD)
             {
@@ -363,21 +363,17 @@ impl Observer for History {
             {
                 Ok(())
             }
-            Event::Outside { message, .. }
-                if self.client_nodes.contains(&message.from) || self.client_nodes.contains(&message.to) =>
-            {
-                Ok(())
-            }
             Event::Outside { message: MessageName { from, to, .. }, end, body, workload, .. } => {
                 // A body that cannot be parsed, such as one with a number out of range, becomes `null`, which answers
                 // no request.
                 let read = || serde_json::from_slice::<Json>(body).unwrap_or_default();
+                let is_caller = |node: &NodeName| node.kind == NodeKind::Client && !self.client_nodes.contains(node);
                 match end {
-                    MessageEnd::Departure if from.kind == NodeKind::Client => {
+                    MessageEnd::Departure if is_caller(from) => {
                         self.begin_message(header, *from, *to, read(), *workload)
                     }
-                    MessageEnd::Arrival if to.kind == NodeKind::Client => self.end_message(header, *to, Some(read())),
-                    // Messages among servers and services are not calls of clients.
+                    MessageEnd::Arrival if is_caller(to) => self.end_message(header, *to, Some(read())),
+                    // Messages among nodes and services are not calls.
                     MessageEnd::Departure | MessageEnd::Arrival => Ok(()),
                 }
             }

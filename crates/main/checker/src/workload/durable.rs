@@ -61,6 +61,10 @@ impl Workload for UniqueWrites {
         true
     }
 
+    fn only_writes(&self) -> bool {
+        true
+    }
+
     fn note_others(&mut self, others: &[Call]) {
         self.foreign_keys = OtherRequests::of(others, self.first_key, |_| false).keys;
     }

@@ -7,7 +7,7 @@ use splitbrain_core::base::Rng;
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 
-use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer};
+use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer, without_stale_reads};
 use crate::history::{Call, CallOutcome};
 use crate::workload::other_requests::OtherRequests;
 use crate::workload::{Workload, WorkloadKind, WorkloadOptions, WorkloadReport};
@@ -16,8 +16,8 @@ pub(super) const LIN_KV: WorkloadKind = WorkloadKind {
     name: "lin-kv",
     summary: "reads, writes and compare-and-set operations on keys must be linearizable",
     make: |options| {
-        let WorkloadOptions { first_number: first_key, has_cas, .. } = *options;
-        Box::new(Registers { first_key, has_cas, asked: 0, others: OtherRequests::default() })
+        let WorkloadOptions { first_number: first_key, has_cas, has_stale_reads, .. } = *options;
+        Box::new(Registers { first_key, has_cas, has_stale_reads, asked: 0, others: OtherRequests::default() })
     },
 };
 
@@ -31,6 +31,7 @@ const VALUES: u64 = 5;
 struct Registers {
     first_key: u64,
     has_cas: bool,
+    has_stale_reads: bool,
     asked: u64,
     /// The requests of other clients for these keys.
     others: OtherRequests,
@@ -62,7 +63,7 @@ impl Workload for Registers {
     }
 
     fn check(&self, operations: &[Call]) -> WorkloadReport {
-        check_keys(operations, &self.others, last_operations)
+        check_keys(operations, &self.others, self.has_stale_reads, last_operations)
     }
 }
 
@@ -79,8 +80,13 @@ pub(super) fn other_requests(others: &[Call], first_key: u64) -> OtherRequests {
 /// Selects, from all calls on a key, those that explain an invalid result. The call with that result comes last.
 type PickEvidence = for<'c> fn(&[&'c Call], &'c Call) -> Vec<&'c Call>;
 
-/// Checks that the operations on each key are linearizable.
-pub(super) fn check_keys(operations: &[Call], others: &OtherRequests, evidence: PickEvidence) -> WorkloadReport {
+/// Checks that the operations on each key are linearizable, apart from the reads that may be stale.
+pub(super) fn check_keys(
+    operations: &[Call],
+    others: &OtherRequests,
+    has_stale_reads: bool,
+    evidence: PickEvidence,
+) -> WorkloadReport {
     let mut report = WorkloadReport::default();
     let mut keys: BTreeMap<u64, Vec<&Call>> = BTreeMap::new();
     for operation in others.alike.iter().chain(operations) {
@@ -90,6 +96,9 @@ pub(super) fn check_keys(operations: &[Call], others: &OtherRequests, evidence: 
     for (key, operations) in keys {
         let mut registers: Vec<_> = operations.iter().filter_map(|call| Some(call.on_key()?.into_owned())).collect();
         registers.sort_by_key(|call| call.begun);
+        if has_stale_reads {
+            registers = without_stale_reads(&registers);
+        }
         // Without a limit of time the verdict does not depend on the speed of the machine.
         let budget = Budget { bytes: SEARCH_BYTES, is_over: &|| false };
         match explanation(&registers, ModelName::Register, &budget) {

@@ -60,6 +60,8 @@ pub struct WorkloadOptions {
     pub consistency: ConsistencyModel,
     /// Whether servers support compare-and-set.
     pub has_cas: bool,
+    /// Whether reads of keys may be stale until the final ones.
+    pub has_stale_reads: bool,
     /// How many keys are in use at a time.
     pub keys: u64,
     /// How many steps a transaction has at most.
@@ -164,6 +166,11 @@ pub trait Workload {
     /// Returns whether the workload is about what servers hold in the end. Otherwise the final requests are not part of
     /// its metrics, and a saved history needs none.
     fn measures_the_end(&self) -> bool {
+        false
+    }
+
+    /// Returns whether all requests before the final ones are writes.
+    fn only_writes(&self) -> bool {
         false
     }
 

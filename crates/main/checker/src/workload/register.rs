@@ -43,6 +43,7 @@ const SHOWN_RESULTS: usize = 4;
 struct UniqueRegisters {
     first_key: u64,
     has_cas: bool,
+    has_stale_reads: bool,
     servers: Vec<ServerUse>,
     requests: usize,
     last_value: u64,
@@ -90,6 +91,7 @@ impl UniqueRegisters {
         Self {
             first_key: options.first_number,
             has_cas: options.has_cas,
+            has_stale_reads: options.has_stale_reads,
             servers: vec![ServerUse::default(); options.servers.len().max(1)],
             requests: 0,
             last_acknowledged: None,
@@ -234,7 +236,7 @@ impl Workload for UniqueRegisters {
     }
 
     fn check(&self, operations: &[Call]) -> WorkloadReport {
-        let mut report = check_keys(operations, &self.others, evidence);
+        let mut report = check_keys(operations, &self.others, self.has_stale_reads, evidence);
         if let Some(reason) = unread_keys(operations) {
             report.unknown.push(reason);
         }

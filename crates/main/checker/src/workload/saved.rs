@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 use splitbrain_core::base::{NodeName, Span, Time, Verdict, counted};
 use splitbrain_core::trace::{Problem, WorkloadTag};
 
+use crate::consistency::ORDERED;
 use crate::history::{
     Call, CallOutcome, HistoryError, Moment, Request, SavedHistory, kind_of_body, read_value, set_as_list,
     with_plain_literals,
@@ -23,6 +24,8 @@ pub struct SavedWorkload {
     kind: &'static WorkloadKind,
     /// The isolation level that its transactions were promised, if the history names it.
     consistency: Option<ConsistencyModel>,
+    /// Whether its reads of keys were allowed to be stale.
+    has_stale_reads: bool,
     operations: Vec<Call>,
     /// The requests outside the workload that servers got before its end.
     others: Vec<Call>,
@@ -82,6 +85,7 @@ pub fn workloads_of(history: &mut SavedHistory, name: Option<&str>) -> Result<Ve
     Ok(vec![SavedWorkload {
         kind,
         consistency: None,
+        has_stale_reads: false,
         operations,
         others: Vec::new(),
         initial: Json::Null,
@@ -125,7 +129,12 @@ impl SavedWorkload {
     pub fn judge(&mut self, consistency: Option<ConsistencyModel>) -> (Verdict, String) {
         let consistency = consistency.or(self.consistency).unwrap_or_default();
         // The other options only shape new requests.
-        let options = WorkloadOptions { consistency, initial: self.initial.clone(), ..WorkloadOptions::default() };
+        let options = WorkloadOptions {
+            consistency,
+            has_stale_reads: self.has_stale_reads,
+            initial: self.initial.clone(),
+            ..WorkloadOptions::default()
+        };
         let Self { kind, operations, .. } = &*self;
         let answered = operations.iter().filter(|operation| operation.answer().is_some()).count();
         let exercised = format!("{} of {}", counted(operations.len() as u64, "request"), kind.name);
@@ -344,7 +353,15 @@ fn workload_ending_with(last: &Call, calls: &[Call]) -> Option<SavedWorkload> {
         }
     }
     let consistency = ConsistencyModel::named(model);
-    Some(SavedWorkload { kind, consistency, operations: Vec::new(), others, initial: Json::Null, is_own: true })
+    Some(SavedWorkload {
+        kind,
+        consistency,
+        has_stale_reads: model == ORDERED,
+        operations: Vec::new(),
+        others,
+        initial: Json::Null,
+        is_own: true,
+    })
 }
 
 /// The names that Maelstrom's messages have for what the history of another tool calls `value`.

@@ -3,19 +3,20 @@
 //! It stops at the first part that does not work. Each earlier part is then known to work, so the failure can name the
 //! line to change.
 //!
-//! Deliberately missing: any claim about faults. A server that has lost its data in the restart passes.
+//! Deliberately missing: any claim about faults. A server that has lost its data in the restart passes, and so does a
+//! cluster that never fails over.
 
 mod description;
+mod failover;
 
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NodeName, Span, counted};
-use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_core::wording::CommandFailure;
-use splitbrain_orchestrator::{RunError, SystemPart};
+use splitbrain_orchestrator::{PartSource, RunError, SystemPart};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, Duration, Phase, arguments};
 use splitbrain_system::{Inspected, PollPauses, Retries, Settings, States, names, quoted};
@@ -35,11 +36,6 @@ const KEY: &str = "k7q";
 const MISSING_KEY: &str = "m5w";
 const VALUE: &str = "4711";
 const NEXT_VALUE: &str = "4712";
-/// How long servers may take to elect a leader.
-const ELECTION_LIMIT: Span = Span::seconds(60);
-/// The pauses between questions for the leader are a fraction of the time so far, which bounds the error of the result.
-const ELECTION_POLL_DIVISOR: u64 = 8;
-const MIN_ELECTION_POLL: Span = Span::milliseconds(200);
 
 arguments! {
     /// `checkup [failover=TIME]`
@@ -55,11 +51,12 @@ impl Command for Checkup {
             name: "checkup",
             phase: Phase::TakesTime,
             summary: "Try each part of the system once, and stop at the first one that does not work.",
-            details: "The first client writes the key `k7q`, which is then read at each server. The other steps are a \
+            details: "The first client writes the key `k7q` at each server, and reads it there. The other steps are a \
                       missing key, `cas`, the stores, the chains, the leader, and the restart of one server. A part that \
                       the system lacks is left out. A failure shows what was sent, what came back, and the line to \
-                      change. If the servers have a leader, that one is restarted, and the run is undecided if no other \
-                      takes over within TIME although one does so later. `master doctor --system FILE` runs this command.",
+                      change. With `failover`, the command also measures how long the servers take to start, and to \
+                      replace one of them. If that is over half of TIME, a note names the time that scenarios need. \
+                      `master doctor --system FILE` runs this command.",
             example: "checkup failover=4s",
             is_check: true,
             ..CommandInfo::default()
@@ -77,7 +74,15 @@ impl Command for Checkup {
             return experiment
                 .conclude("checkup", CheckOutcome::NotApplicable("the run has failed already".to_owned()));
         }
-        let mut trial = Trial { experiment, servers, client, failover: self.failover, first_dumps: BTreeMap::new() };
+        let mut trial = Trial {
+            experiment,
+            servers,
+            client,
+            allowed_failover: self.failover,
+            slowest_recovery: Span(0),
+            first_dumps: BTreeMap::new(),
+            unreadable: Vec::new(),
+        };
         let mut steps = 0;
         for (name, part, step) in STEPS {
             if part.is_some_and(|part| !trial.offers(part)) {
@@ -96,6 +101,7 @@ impl Command for Checkup {
             }
             steps += 1;
         }
+        trial.report_needed_failover()?;
         trial.experiment.conclude("checkup", CheckOutcome::held_for(steps, "part"))
     }
 
@@ -111,11 +117,12 @@ impl Command for Checkup {
 type Step = fn(&mut Trial<'_>) -> Result<StepResult, RunError>;
 
 /// The steps in their order, each with the part that it tries.
-const STEPS: [(&str, Option<SystemPart>, Step); 9] = [
+const STEPS: [(&str, Option<SystemPart>, Step); 10] = [
     ("start", None, |trial| trial.start()),
     ("write", Some(SystemPart::Put), |trial| trial.write()),
     ("read", Some(SystemPart::Get), |trial| trial.read()),
     ("missing key", Some(SystemPart::Get), |trial| trial.read_missing()),
+    ("write at each server", Some(SystemPart::Put), |trial| trial.write_at_each()),
     ("store", Some(SystemPart::Store), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Store))),
     ("chain", Some(SystemPart::Chain), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Chain))),
     ("cas", Some(SystemPart::Cas), |trial| trial.compare_and_set()),
@@ -128,7 +135,11 @@ struct Trial<'e> {
     experiment: &'e mut Experiment,
     servers: Vec<NodeName>,
     client: NodeName,
-    failover: Option<Span>,
+    allowed_failover: Option<Span>,
+    /// The longest time that the servers have needed to start or to fail over.
+    slowest_recovery: Span,
+    /// The servers that have served no read.
+    unreadable: Vec<NodeName>,
     /// The stores and chains before the write.
     first_dumps: BTreeMap<(SystemPart, NodeName), Vec<String>>,
 }
@@ -141,6 +152,11 @@ impl Trial<'_> {
             SystemPart::Leader => self.experiment.cluster().leader().is_some(),
             _ => self.experiment.system().offers(self.servers[0], part),
         }
+    }
+
+    fn is_typed(&self, part: SystemPart) -> bool {
+        let spec = self.experiment.cluster().spec_of(self.client);
+        matches!(spec.and_then(|spec| spec.source_of(part)), Some(PartSource::Console(_)))
     }
 
     fn perform(&mut self, operation: &Operation) -> Result<Completion, RunError> {
@@ -167,7 +183,8 @@ impl Trial<'_> {
     fn start(&mut self) -> Result<StepResult, RunError> {
         // A slow first election is no reason for the write to fail.
         if self.experiment.consistency() == Consistency::Consensus && self.experiment.settings().polls_leader() {
-            self.await_leader()?;
+            let waited = self.await_leader()?;
+            self.note_late_start(waited.unwrap_or_default());
         }
         for part in [SystemPart::Store, SystemPart::Chain] {
             for (server, dump) in if self.offers(part) { self.dump(part)? } else { Vec::new() } {
@@ -179,10 +196,44 @@ impl Trial<'_> {
 
     fn write(&mut self) -> Result<StepResult, RunError> {
         let put = Operation::Put { key: KEY.into(), value: VALUE.into() };
-        Ok(match self.perform(&put)? {
+        let begin = self.experiment.cluster().now();
+        let mut completion = self.perform(&put)?;
+        // The servers may not have elected a leader yet. A console may still owe its response.
+        if is_unknown(&completion) && !self.is_typed(SystemPart::Put) && self.await_write(&put)?.is_some() {
+            self.note_late_start(self.experiment.cluster().now() - begin);
+            completion = self.perform(&put)?;
+        }
+        Ok(match completion {
             Completion::Ok(_) => Ok(put.to_string()),
             other @ Completion::Error(_) => Err(Problem::of_operation(&put, &other, "a success")),
         })
+    }
+
+    /// Requires that each server performs a write or refuses it. Otherwise a client that has chosen it could not go on.
+    fn write_at_each(&mut self) -> Result<StepResult, RunError> {
+        let system = self.experiment.system();
+        if !system.settings().is_sampled() || system.has_client_console(self.client, SystemPart::Put) {
+            return Ok(Ok("the client chooses its server".to_owned()));
+        }
+        let put = Operation::Put { key: KEY.into(), value: VALUE.into() };
+        let mut results = Vec::new();
+        for server in self.servers.clone() {
+            self.experiment.system_mut().sessions_mut().direct_next_operation(self.client, server);
+            let result = match self.perform(&put)? {
+                Completion::Ok(_) => "succeeds",
+                Completion::Error(error) if error.code == ErrorCode::TEMPORARILY_UNAVAILABLE => "refuses",
+                // A client reads before it writes, and so passes this server by.
+                Completion::Error(_) if self.unreadable.contains(&server) && !self.is_typed(SystemPart::Put) => {
+                    "fails, so `refused=` should match its error"
+                }
+                other @ Completion::Error(_) => {
+                    let problem = Problem::of_operation(&put, &other, "a success, or a refusal that proves no effect");
+                    return Ok(Err(problem.about_option("refused")));
+                }
+            };
+            results.push(format!("{server} {result}"));
+        }
+        Ok(Ok(results.join("; ")))
     }
 
     fn read(&mut self) -> Result<StepResult, RunError> {
@@ -200,8 +251,11 @@ impl Trial<'_> {
                     Err(error) => _ = first_error.get_or_insert((server, error)),
                 }
             }
+            trial.unreadable = trial.servers.iter().copied().filter(|server| !serving.contains(server)).collect();
+            // Under eventual agreement a client stays with its server.
+            let needs_all = trial.experiment.consistency() == Consistency::Eventual;
             Ok(match first_error {
-                Some((server, error)) if serving.is_empty() => {
+                Some((server, error)) if serving.is_empty() || needs_all => {
                     Err(Problem::new(Some(&get), format!("at {server}, {error}"), &expected))
                 }
                 Some((server, error)) => Ok(format!("at {}; {server} responds with {error}", names(&serving))),
@@ -297,14 +351,21 @@ impl Trial<'_> {
         })
     }
 
-    /// Kills and restarts one server. If that is the leader, measures how long the others take to replace it.
+    /// Measures the failover, and kills and restarts one server: the leader, if that is known.
     fn restart(&mut self) -> Result<StepResult, RunError> {
-        let can_fail_over = self.experiment.consistency() == Consistency::Consensus && self.servers.len() > 2;
-        let leader = if can_fail_over { self.experiment.cluster().leader() } else { None };
+        let is_measured = self.allowed_failover.is_some()
+            && self.experiment.consistency() == Consistency::Consensus
+            && self.servers.len() > 2;
+        let leader = self.experiment.cluster().leader();
+        let mut failover = if is_measured && leader.is_none() { self.measure_with_pauses()? } else { String::new() };
         let server = leader.unwrap_or(self.servers[self.servers.len() - 1]);
-        self.experiment.cluster_mut().die(server, Death::Killed)?;
+        if self.experiment.cluster().runs_program(server) {
+            self.experiment.cluster_mut().die(server, Death::Killed)?;
+        }
         handle_node_exits(self.experiment)?;
-        let failover = if leader.is_some() { self.measure_failover()? } else { String::new() };
+        if is_measured && leader.is_some() {
+            failover = self.measure_election()?;
+        }
         self.experiment.restart(server)?;
         self.experiment.system_mut().sessions_mut().note_fault();
         await_readiness(self.experiment, None)?;
@@ -314,36 +375,8 @@ impl Trial<'_> {
         wait(self.experiment, Span::seconds(1))?;
         Ok(Ok(format!("{server}{failover}")))
     }
+}
 
-    fn measure_failover(&mut self) -> Result<String, RunError> {
-        let Some(time) = self.await_leader()? else {
-            return Ok(format!("; no other server led within {ELECTION_LIMIT}"));
-        };
-        if let Some(allowed) = self.failover.filter(|allowed| time > *allowed) {
-            // The next election may need a second round.
-            let needed = Span::seconds(time.times(2).0.div_ceil(Span::seconds(1).0));
-            let message = format!(
-                "the servers took {time} to replace their leader, but the scenarios allow {allowed}; add `param failover \
-                 = {needed}` to the system file"
-            );
-            self.experiment.report(Finding::new(Code::SlowFailover, message))?;
-        }
-        Ok(format!("; another server led within {time}"))
-    }
-
-    /// Returns how long it has taken until a server leads, if one does.
-    fn await_leader(&mut self) -> Result<Option<Span>, RunError> {
-        let mut waited = Span(0);
-        while waited <= ELECTION_LIMIT {
-            let begin = self.experiment.cluster().now();
-            detect_leader(self.experiment)?;
-            if self.experiment.cluster().leader().is_some() {
-                return Ok(Some(waited));
-            }
-            wait(self.experiment, Span(waited.0 / ELECTION_POLL_DIVISOR).max(MIN_ELECTION_POLL))?;
-            let tenth = Span::milliseconds(100).0;
-            waited = Span((waited.0 + (self.experiment.cluster().now() - begin).0) / tenth * tenth);
-        }
-        Ok(None)
-    }
+fn is_unknown(completion: &Completion) -> bool {
+    matches!(completion, Completion::Error(error) if error.code == ErrorCode::TIMEOUT)
 }

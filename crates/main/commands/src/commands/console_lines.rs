@@ -255,7 +255,10 @@ impl Command for DescribeConsole {
         }
     }
 
-    fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
+    fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
+        if let PartChoice::Part(part) = self.part {
+            experiment.program_choice_mut().note_description(Some(part), statement);
+        }
         let spec = experiment.settings_mut().server_program.spec_mut().expect("the line follows `run`");
         spec.describe_console(self.description());
         Ok(())

@@ -2,7 +2,7 @@
 
 use splitbrain_core::base::{NodeName, limits};
 use splitbrain_core::wire::ServerRole;
-use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError};
+use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError, SystemPart};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Servers, SourceSpan, arguments};
 use splitbrain_system::{CommandEnd, CommandSpec, EndedCommand, Inspected, SampledRole};
@@ -39,6 +39,7 @@ impl Command for FindLeader {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         experiment.settings_mut().role_servers = resolve_option(experiment, statement, self.servers.as_deref())?;
         experiment.settings_mut().leader_command = Some(self.command.clone());
+        experiment.program_choice_mut().note_description(Some(SystemPart::Leader), statement);
         Ok(())
     }
 

@@ -14,14 +14,17 @@ use splitbrain_script::{
 use crate::command::{Command, Statement};
 use crate::commands::health::repeat_health_checks;
 use crate::commands::intercepts::finish_intercepts;
+use crate::commands::workloads::{describe_open_line, longest_open_line, unproven_silence};
 use crate::execution::advance_or_idle;
 use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation};
 use crate::roles::resolve_option;
 use crate::state::{EachServes, Experiment, MissingService, Pace, ServiceGoal};
 use splitbrain_orchestrator::RunError;
 
-/// The limit of `probe`, unless the script sets another.
+/// The limit of `probe`, unless the script sets another or the system is slow.
 const PROBE_LIMIT: Span = Span::seconds(60);
+/// For how many requests in a row a slow system gets time.
+const PROBE_TIMEOUTS: u64 = 6;
 /// The shortest pause between two rounds of probes, and the shortest timeout of one.
 const MIN_PAUSE: Span = Span::milliseconds(20);
 const MIN_TIMEOUT: Span = Span::milliseconds(200);
@@ -87,7 +90,7 @@ fn obstacle(experiment: &Experiment, servers: Option<&[NodeName]>) -> Option<Che
 /// Returns how long a client waits for a response. Slow disks do not count, because a search does not know its later
 /// lines.
 fn request_timeout(experiment: &Experiment) -> Span {
-    Pace::timeout_for(experiment.settings().largest_link_delay)
+    Pace::timeout_for(experiment.settings(), experiment.settings().largest_link_delay)
 }
 
 arguments! {
@@ -130,7 +133,7 @@ impl Command for ProbeService {
             phase: Phase::TakesTime,
             summary: "Send requests of the running workload until a write and a read succeed, or fail the run.",
             details: "This checks liveness. The requests go to SERVERS (all servers of the workload by default), and \
-                      must succeed within TIME (60s by default). One server is enough, unless `each` says that \
+                      must succeed within TIME (60s by default, and more for a system with a long `timeout`). One server is enough, unless `each` says that \
                       every one must serve all requests, serve reads, or at least respond with a rejection. \
                       A workload without reads needs only a write. The \
                       requests are part of the workload's history, and are sent even after its `time` is over.\n\n\
@@ -179,10 +182,15 @@ impl ProbeService {
         if let Some(outcome) = obstacle(experiment, goal.servers.as_deref()) {
             return experiment.conclude("probe", outcome);
         }
-        let limit = self.time.unwrap_or(PROBE_LIMIT);
+        let limit = self.time.unwrap_or_else(|| default_limit(experiment));
         let earlier_requests = count_ended(experiment);
         let outcome = match await_service(experiment, &goal, limit)? {
-            Some(missing) => CheckOutcome::Violated(describe_outage(experiment, &goal, missing, limit)),
+            Some(missing) => match blocked_console(experiment, &goal, missing) {
+                Some(reason) => CheckOutcome::inconclusive(
+                    experiment.render(format_args!("{missing} within {limit}, but {reason}")),
+                ),
+                None => CheckOutcome::Violated(describe_outage(experiment, &goal, missing, limit)),
+            },
             None => {
                 experiment.judge_mut().note_pass("liveness");
                 // The end of the workload decides whether the responses were right.
@@ -191,6 +199,23 @@ impl ProbeService {
         };
         experiment.conclude("probe", outcome)
     }
+}
+
+fn default_limit(experiment: &Experiment) -> Span {
+    let run = experiment.workloads().running.as_ref().expect("the caller has checked it");
+    let stated = experiment.settings().server_program.spec().and_then(|spec| spec.operation_limit).unwrap_or_default();
+    // A console may lose one line to the fault, and the next one to the recovery.
+    PROBE_LIMIT.max(stated.times(PROBE_TIMEOUTS)) + longest_open_line(experiment, run).times(2)
+}
+
+/// Returns why a console that could have given the missing service has got no request, if that is so.
+fn blocked_console(experiment: &Experiment, goal: &ServiceGoal, missing: MissingService) -> Option<String> {
+    let run = experiment.workloads().running.as_ref().expect("it still runs");
+    let is_asked = |server| match missing.server {
+        Some(owing) => owing == server,
+        None => goal.servers.as_ref().is_none_or(|servers| servers.contains(&server)),
+    };
+    run.clients.iter().filter(|client| is_asked(client.server)).find_map(|client| unproven_silence(experiment, client))
 }
 
 /// Returns how many requests of the running workload have ended.
@@ -237,8 +262,10 @@ pub fn await_service(
                     Some(&(last, sent)) if sent < ROUND_REQUESTS && run.operations[last].shows_state() => sent,
                     _ => continue,
                 };
-                let is_needed = missing.iter().any(|service| service.server.is_none_or(|owing| owing == server));
-                if is_needed && let Some(index) = run.probe(cluster, server, timeout)? {
+                let needed = missing.iter().find(|service| service.server.is_none_or(|owing| owing == server));
+                if let Some(service) = needed
+                    && let Some(index) = run.probe(cluster, server, service.is_read, timeout)?
+                {
                     probes.insert(server, (index, sent + 1));
                 }
             }
@@ -289,6 +316,11 @@ fn describe_outage(
             has_cause = true;
         }
         evidence += &experiment.render(format_args!("\n  {server} {state}"));
+        for client in run.clients.iter().filter(|client| client.server == server) {
+            if let Some(line) = describe_open_line(experiment, client) {
+                evidence += &format!("\n    {line}");
+            }
+        }
         for line in &log[log.len().saturating_sub(LOG_LINES)..] {
             evidence += &format!("\n    | {line}");
         }

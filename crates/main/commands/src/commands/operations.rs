@@ -203,7 +203,7 @@ pub fn report_answer(
     prefix: &str,
 ) -> Result<(), RunError> {
     experiment.set_failed_operation(ticket);
-    if has_failed(command, completion) {
+    if has_failed(command, completion) && !may_be_stale(experiment, command, completion) {
         experiment.note_failure();
     }
     match (&command.operation, completion) {
@@ -218,6 +218,15 @@ pub fn report_answer(
         Completion::Ok(_) => experiment.operations_mut().written.note(&command.operation),
     }
     experiment.note_completion(command, completion)
+}
+
+/// Returns whether a read has missed a key only as the promise of stale reads allows. That does not fail `must`.
+fn may_be_stale(experiment: &Experiment, command: &OperationCommand, completion: &Completion) -> bool {
+    experiment.settings().server_program.has_stale_reads()
+        && command.is_get()
+        && !experiment.expects_failure()
+        && printed_value(completion) == ErrorCode::KEY_DOES_NOT_EXIST.err_name()
+        && experiment.operations().written.has_key(command.operation.key())
 }
 
 /// Returns whether an operation has failed in the sense of `must` and `!`.

@@ -15,6 +15,7 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use splitbrain_checker::consistency::ORDERED;
 use splitbrain_core::base::NamedServices;
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::gateway::{Access, ClientCommands, GATEWAYS, Gateway};
@@ -44,7 +45,7 @@ arguments! {
     #[derive(Clone)]
     pub struct RunProgram {
         command: CommandLineOrEmpty,
-        agreement: Option<ConsistencyChoice> => behind("agreement"),
+        agreement: Option<Agreement> => behind("agreement"),
         network: Option<NetworkChoice> => key_and_name("network", "NETWORK"),
         port: Option<Port> => key_and_name("port", "PORT"),
         ready: Option<Text> => key_and_name("ready", "TEXT"),
@@ -154,14 +155,33 @@ impl Choices for DiskModelChoice {
     }
 }
 
-/// The words for a [`Consistency`].
-pub struct ConsistencyChoice;
+/// What servers promise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Agreement {
+    Eventual,
+    Consensus,
+    /// Consensus on writes, with reads that may be stale.
+    Ordered,
+}
 
-impl Choices for ConsistencyChoice {
-    type Chosen = Consistency;
+impl Choices for Agreement {
+    type Chosen = Self;
 
-    fn choices() -> Vec<Choice<Self::Chosen>> {
-        vec![Choice::word("eventual", Consistency::Eventual), Choice::word("consensus", Consistency::Consensus)]
+    fn choices() -> Vec<Choice<Self>> {
+        vec![
+            Choice::word("eventual", Self::Eventual),
+            Choice::word("consensus", Self::Consensus),
+            Choice::word(ORDERED, Self::Ordered),
+        ]
+    }
+}
+
+impl Agreement {
+    fn consistency(self) -> Consistency {
+        match self {
+            Self::Eventual => Consistency::Eventual,
+            Self::Consensus | Self::Ordered => Consistency::Consensus,
+        }
     }
 }
 
@@ -241,7 +261,8 @@ impl RunProgram {
             words: self.command.clone(),
             image: self.image_spec(),
             client: self.client.clone().unwrap_or_default(),
-            agreement: self.agreement,
+            agreement: self.agreement.map(Agreement::consistency),
+            has_stale_reads: self.agreement == Some(Agreement::Ordered),
             network,
             environment: self.environment.clone().unwrap_or_default(),
             folder: self.working_directory(),
@@ -284,6 +305,7 @@ impl RunProgram {
                 cas: self.cas_command().cloned(),
                 missing: self.missing.clone(),
                 mismatch: self.mismatch.clone(),
+                refused: self.refused.clone(),
             }))
         } else {
             self.adapter.clone().map(Access::Adapter)
@@ -323,7 +345,7 @@ impl Command for RunProgram {
                       server, not only to the server that it joined. The client tries the next server if the current \
                       server does not respond or returns error 11 (the error that a non-leader returns). Instead of \
                       relying on the `agreement` option, the program can declare `\"agreement\":\"consensus\"` in its \
-                      `init_ok` message.\n\n\
+                      `init_ok` message. `agreement ordered` is like `consensus`, but allows reads to be stale.\n\n\
                       With `network=ip`, the program uses TCP or UDP instead of the node protocol. Each server and \
                       client then gets its own IP address and hostname (such as s1), and `exec` can run commands on \
                       these hosts. `network=dual` adds IPv6 addresses. With `network=localhost`, all nodes share one \
@@ -413,7 +435,7 @@ impl Command for RunProgram {
             experiment.report(Finding::new(Code::OptionIgnored, message))?;
         }
         experiment.settings_mut().server_program = ServerProgram::User(Rc::new(spec));
-        *experiment.program_choice_mut() = ProgramChoice::at(statement.place.line, self.disk.is_some());
+        *experiment.program_choice_mut() = ProgramChoice::at(statement, self.disk.is_some());
         Ok(())
     }
 

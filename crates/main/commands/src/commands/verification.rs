@@ -18,7 +18,7 @@ mod unchecked;
 pub use dump_evidence::test_doubtful_dumps;
 pub use unchecked::check_the_unchecked;
 
-use splitbrain_checker::consistency::{Guarantee, verdict_word};
+use splitbrain_checker::consistency::verdict_word;
 use splitbrain_checker::workload::has_only_failed_reads;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::{Code, Finding, GapKind, REMEDIES};
@@ -92,14 +92,22 @@ fn by_consensus(program: &ServerProgram) -> bool {
 }
 
 /// All checks. Those that let time pass are the last, so that the others check the run as the script has left it.
-const CHECKS: [RunCheck; 10] = [
+const CHECKS: [RunCheck; 11] = [
     RunCheck {
         name: LINEARIZABLE,
         summary: "each operation appears to take effect atomically between its invocation and its completion",
-        is_promised: by_consensus,
+        is_promised: |program| ResponseCheck::promised_by(program) == ResponseCheck::Linearizable,
         needs_disks: true,
         system_need: SystemNeed::Operations,
-        evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, Guarantee::Linearizable)),
+        evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, ResponseCheck::Linearizable)),
+    },
+    RunCheck {
+        name: ORDERED,
+        summary: "writes are linearizable, and each read returns a value that its key has had, or none",
+        is_promised: |program| ResponseCheck::promised_by(program) == ResponseCheck::Ordered,
+        needs_disks: true,
+        system_need: SystemNeed::Operations,
+        evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, ResponseCheck::Ordered)),
     },
     RunCheck {
         name: SEQUENTIAL,
@@ -108,7 +116,7 @@ const CHECKS: [RunCheck; 10] = [
         is_promised: |_| false,
         needs_disks: true,
         system_need: SystemNeed::Operations,
-        evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, Guarantee::Sequential)),
+        evaluate: |experiment, evidence| Ok(answers::check_history(experiment, evidence, ResponseCheck::Sequential)),
     },
     RunCheck {
         name: SESSIONS,
@@ -187,6 +195,7 @@ const CHECKS: [RunCheck; 10] = [
 ];
 
 const LINEARIZABLE: &str = ResponseCheck::Linearizable.name();
+const ORDERED: &str = ResponseCheck::Ordered.name();
 const SEQUENTIAL: &str = ResponseCheck::Sequential.name();
 const SESSIONS: &str = ResponseCheck::Sessions.name();
 const AVAILABLE: &str = "available";
@@ -295,7 +304,7 @@ fn promised_checks(experiment: &Experiment) -> Vec<&'static RunCheck> {
 fn verify_one(experiment: &mut Experiment, evidence: &Evidence, check: &RunCheck) -> Result<(), RunError> {
     let outcome = match check.evaluate(experiment, evidence)? {
         PropertyOutcome::Held(examined) => {
-            let rests_on_reads = [LINEARIZABLE, SEQUENTIAL].contains(&check.name);
+            let rests_on_reads = [LINEARIZABLE, ORDERED, SEQUENTIAL].contains(&check.name);
             if rests_on_reads && has_only_failed_reads(&evidence.operations()) {
                 experiment.report(answers::failed_reads_gap())?;
             }

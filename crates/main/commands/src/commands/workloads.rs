@@ -1,12 +1,15 @@
 //! `workload` with `require`, and `call`: requests of clients that the master itself runs.
 
 mod access;
+mod consoles;
 mod final_requests;
 mod verdict;
 
+pub use consoles::{describe_open_line, longest_open_line, unproven_silence};
 pub use verdict::check_so_far;
 
 use serde_json::Value as Json;
+use splitbrain_checker::consistency::ORDERED;
 use splitbrain_checker::history::{Call, CallOutcome, Moment};
 use splitbrain_checker::workload::{
     ConsistencyModel, FIGURES, Figure, Topology, WORKLOADS, WorkloadKind, WorkloadOptions, number_above,
@@ -23,12 +26,13 @@ use splitbrain_system::Settings;
 
 use crate::command::{Command, CommandFacts, NodeNeeds, Statement};
 use crate::commands::workloads::access::{WorkloadRoute, has_lost_access};
+use crate::commands::workloads::consoles::start_client_programs;
 use crate::commands::workloads::final_requests::run_to_end;
 use crate::commands::workloads::verdict::check_workload;
 use crate::execution::advance_or_idle;
 use crate::judge::CheckOutcome;
 use crate::roles::{resolve_option, resolve_roles};
-use crate::state::{Experiment, FinishedWorkload, Pace, WorkloadRun};
+use crate::state::{Experiment, FinishedWorkload, Pace, WorkloadConsole, WorkloadRun};
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
 
 /// The duration of a workload, unless the script sets another.
@@ -120,7 +124,7 @@ impl Command for BeginWorkload {
                       transaction has at most LENGTH micro-operations. If the `run` line has an `adapter`, PLACE says where the \
                       adapters run: at their servers (by default), or at the client nodes, where network faults can \
                       separate them from their servers. With SERVERS, such as a named service, only those servers get \
-                      requests.",
+                      requests. A system with only `console` lines has one client for each console, whatever CLIENTS is.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
             is_check: true,
@@ -137,6 +141,7 @@ impl Command for BeginWorkload {
         // Only one workload runs at a time.
         finish_workload(experiment)?;
         let targets = resolve_option(experiment, statement, self.servers.as_deref())?;
+        start_client_programs(experiment)?;
         let needs = self.facts().needs;
         let route = WorkloadRoute::new(experiment, needs, targets);
         if let Some(server) = route.unreachable_target() {
@@ -153,8 +158,7 @@ impl Command for BeginWorkload {
 
     fn facts(&self) -> CommandFacts<'_> {
         let client_adapters = self.at == Some(AdapterLocation::Clients);
-        let is_key_value = matches!(self.name.name, "lin-kv" | "durable" | "register") && !client_adapters;
-        let requests = if is_key_value { RequestKinds::KeyValue } else { RequestKinds::Any };
+        let requests = if self.is_key_value() && !client_adapters { RequestKinds::KeyValue } else { RequestKinds::Any };
         CommandFacts {
             limited_to: self.servers.as_deref(),
             workload_time: Some(self.time.unwrap_or(DEFAULT_TIME)),
@@ -166,9 +170,13 @@ impl Command for BeginWorkload {
 }
 
 impl BeginWorkload {
+    fn is_key_value(&self) -> bool {
+        matches!(self.name.name, "lin-kv" | "durable" | "register")
+    }
+
     /// Starts the workload. Its requests are sent while later commands let time pass.
     fn start(&self, experiment: &mut Experiment, route: WorkloadRoute) -> Result<(), RunError> {
-        let pace = self.pace(experiment.settings(), route.servers.len());
+        let pace = self.pace(experiment.settings(), &route);
         let options = self.options(experiment, route.servers, route.has_cas);
         let mut workload = (self.name.make)(&options);
         for option in self.given_options().filter(|option| !workload.used_options().contains(option)) {
@@ -184,7 +192,7 @@ impl BeginWorkload {
         let tag = WorkloadTag {
             run: experiment.workloads().started,
             name: self.name.name.to_owned(),
-            model: options.consistency.name.to_owned(),
+            model: if options.has_stale_reads { ORDERED } else { options.consistency.name }.to_owned(),
             is_last: false,
             timeout: None,
         };
@@ -192,6 +200,9 @@ impl BeginWorkload {
         let mut run =
             WorkloadRun::new(experiment.cluster_mut(), self.name, workload, tag, &options.servers, reserved, pace);
         run.command = experiment.current().cloned();
+        for (client, node) in run.clients.iter_mut().zip(route.consoles) {
+            client.console = Some(WorkloadConsole::new(node));
+        }
         run.client_nodes = route.client_nodes;
         run.has_adapters = route.has_adapters;
         run.request_kinds = route.request_kinds;
@@ -200,16 +211,16 @@ impl BeginWorkload {
         Ok(())
     }
 
-    fn pace(&self, settings: &Settings, server_count: usize) -> Pace {
+    fn pace(&self, settings: &Settings, route: &WorkloadRoute) -> Pace {
         let clients = match self.clients {
-            Some(clients) => usize::try_from(clients).unwrap_or(usize::MAX),
-            None => server_count,
+            Some(clients) if route.consoles.is_empty() => usize::try_from(clients).unwrap_or(usize::MAX),
+            Some(_) | None => route.servers.len(),
         };
         Pace {
             rate: self.rate.unwrap_or(DEFAULT_RATE),
             clients: clients.clamp(1, limits::CLUSTER_CLIENTS as usize),
             time: self.time.unwrap_or(DEFAULT_TIME),
-            timeout: Pace::timeout_for(settings.largest_delay()),
+            timeout: Pace::timeout_for(settings, settings.largest_delay()),
         }
     }
 
@@ -219,6 +230,7 @@ impl BeginWorkload {
             topology: self.topology.unwrap_or_default(),
             consistency: self.model.unwrap_or_default(),
             has_cas,
+            has_stale_reads: self.is_key_value() && experiment.settings().server_program.has_stale_reads(),
             keys: self.keys.unwrap_or(10),
             transaction_length: self.length.unwrap_or(4),
             writes_to_a_key: self.writes.unwrap_or(16),

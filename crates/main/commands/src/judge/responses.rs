@@ -3,10 +3,13 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use splitbrain_checker::consistency::{Budget, HistoryVerdict, Question, judge, judge_sessions};
+use splitbrain_checker::consistency::{
+    Budget, HistoryVerdict, ORDERED, Question, judge, judge_sessions, without_stale_reads,
+};
 use splitbrain_checker::history::Call;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::store::Operation;
+use splitbrain_orchestrator::ServerProgram;
 use splitbrain_protocols::Consistency;
 
 /// The number of checks of the time limit after which the search is given up. The search makes one check for several
@@ -30,27 +33,32 @@ pub struct OtherWriter {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResponseCheck {
     Linearizable,
+    Ordered,
     Sequential,
     Sessions,
 }
 
 impl ResponseCheck {
-    /// Returns the check that servers with this consistency model must pass.
-    pub fn promised_by(consistency: Consistency) -> Self {
-        match consistency {
+    /// Returns the check that servers with this program must pass.
+    pub fn promised_by(program: &ServerProgram) -> Self {
+        match program.consistency() {
+            Consistency::Consensus if program.has_stale_reads() => Self::Ordered,
             Consistency::Consensus => Self::Linearizable,
             Consistency::Eventual => Self::Sessions,
         }
     }
 
     pub fn named(name: &str) -> Option<Self> {
-        [Self::Linearizable, Self::Sequential, Self::Sessions].into_iter().find(|check| check.name() == name)
+        [Self::Linearizable, Self::Ordered, Self::Sequential, Self::Sessions]
+            .into_iter()
+            .find(|check| check.name() == name)
     }
 
     /// Returns the word that follows `verify`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Linearizable => "linearizable",
+            Self::Ordered => ORDERED,
             Self::Sequential => "sequential",
             Self::Sessions => "sessions",
         }
@@ -65,6 +73,9 @@ impl ResponseCheck {
         }
         let mut keys = by_key(calls);
         keys.retain(|calls| !has_foreign_value(calls, has_other_writers));
+        if self == Self::Ordered {
+            keys = keys.iter().map(|calls| without_stale_reads(calls)).collect();
+        }
         // Each key has a budget of its own, so that a hard one hides no other.
         keys.iter().map(|calls| judge_within_budget(calls)).find(is_violation)
     }

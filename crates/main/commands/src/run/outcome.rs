@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
-use splitbrain_core::base::{NodeName, Verdict};
+use splitbrain_core::base::{NodeName, Span, Verdict};
 use splitbrain_core::checks::CheckCounts;
 use splitbrain_core::finding::{Finding, Severity, VerdictPolicy, decide};
 use splitbrain_core::trace::{Event, StopReason};
@@ -65,6 +65,8 @@ pub struct ScriptOutcome {
     pub tested_services: BTreeSet<NodeName>,
     /// Whether a command has needed the leader of servers that report no role.
     pub lacks_roles: bool,
+    /// The time for a failover that `checkup` has found necessary, if the script allows less.
+    pub needed_failover: Option<Span>,
     /// Whether the run has used real time, from its beginning or later.
     pub uses_real_time: bool,
     /// Whether the run has a failure that `master debug` can repeat, with a program under the supervisor.
@@ -136,6 +138,7 @@ impl Runner {
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
             lacks_roles: self.experiment.roles().election_wait.lacks_roles,
+            needed_failover: self.experiment.judge().needed_failover(),
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),
             unacknowledged_workloads: self.experiment.judge().unacknowledged_workloads(),

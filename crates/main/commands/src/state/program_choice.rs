@@ -1,5 +1,11 @@
 //! Follows the last `run` line, to tell whether the servers have taken what it chose.
 
+use std::collections::BTreeMap;
+
+use splitbrain_orchestrator::SystemPart;
+
+use crate::command::Statement;
+
 /// What has become of the last `run` line.
 #[derive(Default)]
 pub struct ProgramChoice {
@@ -9,11 +15,25 @@ pub struct ProgramChoice {
     is_followed_by_restart: bool,
     /// Whether it has the option `disk`, until the user is told of a server that ignores it.
     has_disk_option: bool,
+    /// Where a system file has the line for a part. `None` stands for the `run` line.
+    places: BTreeMap<Option<SystemPart>, Box<str>>,
 }
 
 impl ProgramChoice {
-    pub fn at(line: usize, has_disk_option: bool) -> Self {
-        Self { unused_line: Some(line), is_followed_by_restart: false, has_disk_option }
+    pub fn at(run: &Statement, has_disk_option: bool) -> Self {
+        let mut choice = Self { unused_line: Some(run.place.line), has_disk_option, ..Self::default() };
+        choice.note_description(None, run);
+        choice
+    }
+
+    /// Notes the `console` or `role` line that describes a part.
+    pub fn note_description(&mut self, part: Option<SystemPart>, statement: &Statement) {
+        self.places.extend(statement.written_at.clone().map(|place| (part, place)));
+    }
+
+    /// Returns the file and the line that describe a part, if a system file does.
+    pub fn place_of(&self, part: SystemPart) -> Option<&str> {
+        self.places.get(&Some(part)).or(self.places.get(&None)).map(|place| &**place)
     }
 
     pub(super) fn note_start(&mut self) {

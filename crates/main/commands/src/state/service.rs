@@ -104,7 +104,7 @@ impl WorkloadRun {
         let mut missing = Vec::new();
         for is_read in [false, true] {
             let is_sent = self.operations.iter().any(|call| self.is_read(call) == is_read);
-            if !is_sent && self.operations.len() >= SAMPLE {
+            if !is_sent && self.operations.len() >= SAMPLE || is_read && self.workload.only_writes() {
                 continue;
             }
             let each_must_serve = match goal.each {

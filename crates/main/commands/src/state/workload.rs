@@ -14,15 +14,20 @@ use splitbrain_core::base::{Draw, NodeName, Rng, Span, Time};
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::trace::{Problem, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
+use splitbrain_system::Settings;
 
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
+
+use crate::state::workload_console::WorkloadConsole;
 
 /// The most wrong answers of a workload that are reported. Further ones are only counted, because a faulty program
 /// repeats its error.
 const WRONG_ANSWERS_SHOWN: u64 = 3;
 /// How many times longer a client waits for a final request. That may ask for everything at once, and a server may need
-/// other nodes for each piece.
+/// other nodes for each piece. A request at a console gets that time too, because no other can be typed meanwhile.
 const FINAL_TIMEOUT_FACTOR: u64 = 12;
+/// How many requests a probe may discard to get a read or a write.
+const MAX_DRAWS: usize = 32;
 
 /// The requests of clients that the master itself runs: workloads and `call`.
 #[derive(Default)]
@@ -51,9 +56,10 @@ pub struct WorkloadRun {
     tag: WorkloadTag,
     /// Its clients, which are spread over the servers in turn.
     pub clients: Vec<WorkloadClient>,
-    /// The client nodes among which the adapters of the clients are spread. Empty if requests go to the servers.
+    /// The client nodes among which the clients are spread, with adapters or consoles. Empty if requests go to the
+    /// servers.
     pub client_nodes: Vec<NodeName>,
-    /// Whether adapters perform the requests. These answer even if their server does not.
+    /// Whether adapters or consoles perform the requests. These answer even if their server does not.
     pub has_adapters: bool,
     /// What a server must take to be addressed.
     pub request_kinds: RequestKinds,
@@ -93,6 +99,8 @@ pub struct WorkloadClient {
     pub name: NodeName,
     /// The server that the client sends its requests to.
     pub server: NodeName,
+    /// Where its requests are typed, if they are.
+    pub console: Option<WorkloadConsole>,
     /// The request whose answer the client waits for.
     pending: Option<PendingRequest>,
     /// The number of requests that the client has sent.
@@ -108,7 +116,21 @@ pub struct WorkloadClient {
 impl WorkloadClient {
     /// Returns a client of this server that has sent nothing yet.
     pub fn new(name: NodeName, server: NodeName) -> Self {
-        Self { name, server, pending: None, requests: 0, last_request: None, is_answered: true, adapter_failure: None }
+        Self {
+            name,
+            server,
+            console: None,
+            pending: None,
+            requests: 0,
+            last_request: None,
+            is_answered: true,
+            adapter_failure: None,
+        }
+    }
+
+    /// Returns whether it can send a request now.
+    pub fn is_free(&self) -> bool {
+        self.pending.is_none() && self.console.as_ref().is_none_or(WorkloadConsole::is_free)
     }
 }
 
@@ -133,9 +155,10 @@ pub struct Pace {
 }
 
 impl Pace {
-    /// Returns how long clients wait for an answer, given the largest delay.
-    pub fn timeout_for(delay: Span) -> Span {
-        Span::seconds(5).max(delay.times(10))
+    /// Returns how long clients wait for an answer, given the largest delay. That is at least the `timeout` of `run`.
+    pub fn timeout_for(settings: &Settings, delay: Span) -> Span {
+        let stated = settings.server_program.spec().and_then(|spec| spec.operation_limit).unwrap_or_default();
+        Span::seconds(5).max(delay.times(10)).max(stated)
     }
 
     /// Returns the time of the next request. Intervals are uniform between 0 and twice their average.
@@ -250,7 +273,7 @@ impl WorkloadRun {
 
     /// Returns the indices of the clients that can send a request now, without those that only make final requests.
     fn free_clients(&self) -> impl Iterator<Item = usize> {
-        (0..self.pace.clients).filter(|client| self.clients[*client].pending.is_none())
+        (0..self.pace.clients).filter(|client| self.clients[*client].is_free())
     }
 
     /// Returns the client that sends the next request. Under `load` the servers take turns, so that few requests reach
@@ -270,15 +293,31 @@ impl WorkloadRun {
         None
     }
 
-    /// Lets a free client of a server send the next request, and returns its index in `operations`.
+    /// Returns whether the requests are typed at consoles.
+    pub fn has_consoles(&self) -> bool {
+        self.clients[0].console.is_some()
+    }
+
+    /// Lets a free client of a server send the next request, and returns its index in `operations`. `lacks_read` says
+    /// whether the probe needs a read or a write from that server, if that matters.
     pub fn probe(
         &mut self,
         cluster: &mut SimulatedCluster,
         server: NodeName,
+        lacks_read: Option<bool>,
         timeout: Span,
     ) -> Result<Option<usize>, RunError> {
         let Some(client) = self.free_client_of(server) else { return Ok(None) };
-        let request = self.workload.next(client, &mut self.rng);
+        let mut request = self.workload.next(client, &mut self.rng);
+        // A console may take only a few requests during a probe, so chance must not decide whether both kinds occur.
+        if let Some(lacks_read) = lacks_read.filter(|_| self.has_consoles()) {
+            for _ in 0..MAX_DRAWS {
+                if self.workload.changes_nothing(&request) == lacks_read {
+                    break;
+                }
+                request = self.workload.next(client, &mut self.rng);
+            }
+        }
         self.send(cluster, client, request, false, timeout)?;
         Ok(Some(self.operations.len() - 1))
     }
@@ -310,6 +349,10 @@ impl WorkloadRun {
     pub fn act(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
         let mut has_acted = false;
         for client in 0..self.clients.len() {
+            let WorkloadClient { name, console, .. } = &mut self.clients[client];
+            if let Some(console) = console {
+                console.follow_program(cluster, *name);
+            }
             if self.clients[client].pending.is_some() || cluster.has_answers() {
                 has_acted |= self.take_answers(cluster, client);
             }
@@ -323,12 +366,21 @@ impl WorkloadRun {
     fn take_answers(&mut self, cluster: &mut SimulatedCluster, client: usize) -> bool {
         let now = cluster.now();
         let answers = cluster.take_answers(self.clients[client].name);
+        let WorkloadClient { console, requests, .. } = &mut self.clients[client];
+        if let Some(console) = console
+            && answers.iter().any(|(_, body)| body["in_reply_to"] == *requests)
+        {
+            console.note_answer();
+        }
+        let has_lost_console = console.as_ref().is_some_and(|console| !console.is_busy());
         // An answer that arrives after the timeout is ignored.
         let Some(pending) = &self.clients[client].pending else { return false };
         let PendingRequest { index, msg_id, deadline } = *pending;
         let WorkloadClient { name, server, .. } = self.clients[client];
         // A response that left the server before its crash is awaited, because it may acknowledge a write that was lost.
-        let is_late = deadline <= now || (self.avoids_server(cluster, client) && !cluster.is_in_flight(server, name));
+        let is_late = deadline <= now
+            || has_lost_console
+            || (self.avoids_server(cluster, client) && !cluster.is_in_flight(server, name));
         let answer = answers.into_iter().map(|(_, body)| body).find(|body| body["in_reply_to"] == msg_id);
         if answer.is_none() && !is_late {
             return false;
@@ -420,6 +472,7 @@ impl WorkloadRun {
         let mut failed = Vec::new();
         for (index, client) in self.clients.iter().enumerate() {
             if has_asked(client)
+                && client.is_free()
                 && let Some((request, _)) = &client.adapter_failure
             {
                 failed.push((index, request.clone()));
@@ -450,6 +503,11 @@ impl WorkloadRun {
         let begun = self.moment(cluster.now());
         let index = self.operations.len();
         let asking = &mut self.clients[client];
+        let mut timeout = timeout;
+        if let Some(console) = &mut asking.console {
+            console.note_request(cluster);
+            timeout = self.pace.timeout.times(FINAL_TIMEOUT_FACTOR);
+        }
         asking.requests += 1;
         asking.last_request = Some(index);
         let msg_id = asking.requests;
@@ -467,7 +525,7 @@ impl WorkloadRun {
         if self.client_nodes.is_empty() {
             return cluster.call(name, server, &body, Some(&tag));
         }
-        // A client node has adapters for all servers, so the request must name its own.
+        // A client node serves for all servers, so the request must name its own.
         body[SERVER_FIELD] = server.to_string().into();
         let client_node = self.client_nodes[client % self.client_nodes.len()];
         cluster.call(name, client_node, &body, Some(&tag))

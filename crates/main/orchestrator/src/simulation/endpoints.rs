@@ -12,7 +12,9 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{Event, MessageEnd, MessageName, WorkloadTag};
 
+use crate::node_spec::NodeSpec;
 use crate::protocol_error::{LineProblem, Quoted};
+use crate::queue::MessageDue;
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
 
@@ -22,6 +24,8 @@ pub struct Endpoints {
     callers: BTreeSet<NodeName>,
     /// The messages that callers have received, with their senders, until they are taken. No inbox is empty.
     inboxes: BTreeMap<NodeName, Vec<(NodeName, Json)>>,
+    /// The requests of callers that have reached a console, until they are taken.
+    console_requests: Vec<ConsoleRequest>,
     services: BTreeMap<NodeName, Service>,
     /// The services that the script does not allow.
     pub forbidden_services: BTreeSet<NodeName>,
@@ -29,6 +33,16 @@ pub struct Endpoints {
     pub used_before_rule: Option<BTreeSet<NodeName>>,
     /// The number of messages that servers and services have sent each other.
     pub server_messages: u64,
+}
+
+/// A request of a caller, which has reached a node whose program takes it only as a typed line.
+pub struct ConsoleRequest {
+    /// The sender.
+    pub caller: NodeName,
+    /// The server or client with the console.
+    pub node: NodeName,
+    /// The request, as in the node protocol.
+    pub body: Json,
 }
 
 impl Endpoints {
@@ -87,6 +101,23 @@ impl SimulatedCluster {
     /// Returns whether any caller has received a body that was not taken.
     pub fn has_answers(&self) -> bool {
         !self.endpoints.inboxes.is_empty()
+    }
+
+    /// Returns the requests that have reached consoles since the last call. [`SimulatedCluster::call`] answers them.
+    pub fn take_console_requests(&mut self) -> Vec<ConsoleRequest> {
+        std::mem::take(&mut self.endpoints.console_requests)
+    }
+
+    /// Returns whether a message is a request that the master must type at its recipient.
+    pub(super) fn is_console_request(&self, message: &MessageDue) -> bool {
+        self.is_caller(message.from) && self.spec_of(message.to).is_some_and(NodeSpec::types_requests)
+    }
+
+    pub(super) fn arrive_at_console(&mut self, message: MessageName<'_>, payload: &Payload) -> Result<(), RunError> {
+        let text = self.record_outside(message, payload, MessageEnd::Arrival, None)?;
+        let body = serde_json::from_slice(&text).expect("a caller sends JSON");
+        self.endpoints.console_requests.push(ConsoleRequest { caller: message.from, node: message.to, body });
+        Ok(())
     }
 
     /// Returns the services that have received a message while the script had not said which it allows.

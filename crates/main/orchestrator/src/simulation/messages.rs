@@ -246,6 +246,9 @@ impl SimulatedCluster {
         if self.endpoints.contains(to) {
             return self.arrive_at_endpoint(name, payload);
         }
+        if self.is_console_request(message) {
+            return self.arrive_at_console(name, payload);
+        }
         if self.relay.receives(message) {
             return self.receive_response(name, payload);
         }

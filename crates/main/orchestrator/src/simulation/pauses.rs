@@ -113,7 +113,7 @@ impl SimulatedCluster {
         let mut messages = Vec::new();
         for (key, event) in self.queue.events_until(self.now) {
             let QueuedEvent::Message(message) = event else { continue };
-            let has_waited = key.was_deferred() && message.to == name;
+            let has_waited = key.was_deferred() && message.to == name && !self.is_console_request(message);
             // A second pause may have begun before the steps of the first backlog.
             if has_waited && !message.is_in_backlog && self.certain_input(event).is_some() {
                 messages.push((key, message.clone()));

@@ -110,6 +110,10 @@ pub(super) fn parse<A>(
     for statement in &mut statements {
         let parsed = Arc::get_mut(&mut statement.parsed).expect("expanded lines share nothing");
         parsed.origin = origins.describe(statement.place.line).map(Box::from);
+        if parsed.is_of_system {
+            let (file, line) = origins.written(statement.place.line);
+            parsed.written_at = Some(format!("{file}:{line}").into());
+        }
         statement.change_places(&|place| origins.in_main_script(place));
     }
     let mut warnings = parser.take_warnings();

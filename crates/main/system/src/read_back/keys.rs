@@ -141,7 +141,7 @@ impl<K: Timekeeper> Readers<K> for KeyReaders<'_> {
                 SentRequest::OfCaller { msg_id, deadline }
             }
             None => {
-                system.sessions.direct_next_read(client, server);
+                system.sessions.direct_next_operation(client, server);
                 let ticket = SystemClient::new(timekeeper).submit(client, get)?;
                 timekeeper.system_mut().collect_answers()?;
                 SentRequest::OfClient(ticket)

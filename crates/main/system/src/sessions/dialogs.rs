@@ -46,6 +46,8 @@ struct Dialog {
     names_key: bool,
     /// How many responses it expects after the next one.
     repeats: u64,
+    /// Whether it has had one of several responses.
+    is_partly_answered: bool,
     /// Whether one of its responses has left the result open.
     may_have_effect: bool,
     /// The patterns in the order in which they are tried.
@@ -120,28 +122,29 @@ impl Dialogs {
         Ok(dialogs.responses.get(&number).cloned())
     }
 
+    /// Returns whether a program still owes a line for an operation.
+    pub fn is_open(&self, node: NodeName, number: u64) -> bool {
+        self.open_dialog(node, number).is_some()
+    }
+
+    fn open_dialog(&self, node: NodeName, number: u64) -> Option<&Dialog> {
+        self.0.get(&node)?.open.iter().find(|dialog| dialog.number == number)
+    }
+
     /// Says what a program has done in place of responding, if the operation was typed at it.
+    pub fn describe_open(&self, node: NodeName, number: u64) -> Option<String> {
+        Some(self.open_dialog(node, number)?.describe(""))
+    }
+
+    /// Does what [`Self::describe_open`] does for an operation that has timed out, and adds the remedy.
     pub fn describe_unanswered(&self, node: NodeName, number: u64, limit: Span) -> Option<String> {
-        let dialog = self.0.get(&node)?.open.iter().find(|dialog| dialog.number == number)?;
-        if let Some(line) = &dialog.missed_line {
-            return Some(format!(
-                "printed `{}`, which counts as its response to an earlier line; if the program can leave a line \
-                 unanswered, give `console` the option `unknown` or `within`",
-                quoted(line)
-            ));
-        }
-        let typed = quoted(&dialog.typed);
-        let if_slow = "if it is only slow, give `run` a longer `timeout`";
-        if dialog.unmatched.is_empty() {
-            return Some(format!("printed no line within {limit} after `{typed}`; {if_slow}"));
-        }
-        let lines: Vec<_> = dialog.unmatched.iter().map(|line| format!("`{}`", quoted(line))).collect();
-        let patterns: Vec<_> = dialog.patterns.iter().map(|(_, pattern)| format!("`{}`", pattern.as_str())).collect();
-        Some(format!(
-            "printed {} after `{typed}`, but no line that matches {} within {limit}; {if_slow}",
-            lines.join(", "),
-            patterns.join(" or ")
-        ))
+        let dialog = self.open_dialog(node, number)?;
+        let remedy = if dialog.missed_line.is_some() {
+            "if the program can leave a line unanswered, give `console` the option `unknown` or `within`"
+        } else {
+            "if it is only slow, give `run` a longer `timeout`"
+        };
+        Some(format!("{}; {remedy}", dialog.describe(&format!(" within {limit}"))))
     }
 }
 
@@ -203,6 +206,7 @@ impl ConsoleDialogs {
             later.missed_line = Some(line.to_owned());
         }
         let dialog = &mut self.open[index];
+        dialog.is_partly_answered = true;
         // One server may refuse what another one performs.
         if dialog.repeats == 0 || !matches!(response.meaning, Meaning::Refused | Meaning::Unknown) {
             let is_doubtful = dialog.may_have_effect && response.meaning == Meaning::Refused;
@@ -243,12 +247,34 @@ impl Dialog {
             typed,
             names_key: line.ok.as_ref().is_some_and(|ok| ok.contains("{key}")),
             repeats: line.repeats,
+            is_partly_answered: false,
             may_have_effect: false,
             patterns,
             expires_at: None,
             missed_line: None,
             unmatched: Vec::new(),
         }
+    }
+
+    /// Says what the program has printed in place of the missing response. `period` says for how long.
+    fn describe(&self, period: &str) -> String {
+        let typed = quoted(&self.typed);
+        if let Some(line) = &self.missed_line {
+            return format!("printed `{}`, which counts as its response to an earlier line", quoted(line));
+        }
+        if self.is_partly_answered {
+            return format!("printed fewer responses to `{typed}`{period} than `responses` says");
+        }
+        if self.unmatched.is_empty() {
+            return format!("printed no line{period} after `{typed}`");
+        }
+        let lines: Vec<_> = self.unmatched.iter().map(|line| format!("`{}`", quoted(line))).collect();
+        let patterns: Vec<_> = self.patterns.iter().map(|(_, pattern)| format!("`{}`", pattern.as_str())).collect();
+        format!(
+            "printed {} after `{typed}`, but no line that matches {}{period}",
+            lines.join(", "),
+            patterns.join(" or ")
+        )
     }
 
     fn response_in(&self, line: &str) -> Option<ConsoleResponse> {

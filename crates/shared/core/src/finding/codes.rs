@@ -106,6 +106,8 @@ codes! {
     Failure, Other, Script {
         /// No order of the operations explains their responses and respects real time.
         Linearizable = "linearizable",
+        /// No order of the writes respects real time, and explains what they and stale reads have found.
+        Ordered = "ordered",
         /// No order of the operations explains their responses and keeps each client's own order.
         Sequential = "sequential",
         /// A client has lost one of the session guarantees.
@@ -361,8 +363,6 @@ codes! {
     Undecided, NoEffect, Script {
         /// `timeout=` does not reach these servers.
         TimeoutNotApplied = "timeout-not-applied",
-        /// The servers need longer to replace their leader than the script allows.
-        SlowFailover = "slow-failover",
         /// `intercept` cannot work with these nodes.
         InterceptImpossible = "intercept-impossible",
         /// The call that `intercept` waits for has not come.
@@ -765,6 +765,8 @@ codes! {
         ReadFailed = "read-failed",
         /// The servers behind a gateway have no compare-and-set.
         CasLeftOut = "cas-left-out",
+        /// The servers need more time to start or to fail over than the script allows.
+        SlowFailover = "slow-failover",
         /// A program has exited because of a disk fault.
         DiskExit = "disk-exit",
         /// A server joins during a partition, and is isolated.

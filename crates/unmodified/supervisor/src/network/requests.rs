@@ -218,6 +218,7 @@ impl Network {
 
     fn respond(&mut self, client: String, answer: Result<GatewayAnswer, Failure>) {
         let OpenRequest { msg_id, operation, .. } = self.requests.open.remove(&client).expect("the request is open");
+        let answer = answer.map_err(|failure| self.requests.patterns.classify(failure));
         self.requests.responses.push((client, gateway::response(&operation, answer, msg_id)));
     }
 

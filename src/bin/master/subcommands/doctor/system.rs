@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use splitbrain_commands::{TABLE, find_unmet_need, own_program, parse_checked};
+use splitbrain_commands::{TABLE, find_unmet_need, own_program, parse_checked, too_few_servers};
 use splitbrain_core::base::{ToolError, Verdict, counted};
 use splitbrain_golden::SystemFile;
 use splitbrain_protocols::Consistency;
@@ -38,7 +38,10 @@ pub fn examine_system(path: &Path) -> Result<Verdict, ToolError> {
     }
     let mut needs = Vec::new();
     for (name, text) in files.iter().filter(|(name, _)| !name.ends_with(SETTINGS)) {
-        needs.push(match parse(&TABLE, &on_system(name, text)?) {
+        let scenario = on_system(name, text)?;
+        let shortage = if name.ends_with(PREREQUISITE) { None } else { too_few_servers(&scenario) };
+        needs.push(match parse(&TABLE, &scenario) {
+            _ if shortage.is_some() => shortage,
             Ok(script) => find_unmet_need(&script.statements),
             Err(report) => report.to_string().lines().next().map(|line| line.replace("error: ", "")),
         });

@@ -56,6 +56,10 @@ impl Problem {
             (None, Some((spec, part))) => (template_of(spec, part), Some(self.line_of(spec, part))),
             (None, None) => (None, None),
         };
+        let line = match part.and_then(|part| experiment.program_choice().place_of(part)) {
+            Some(place) => line.map(|line| format!("{place}, {line}")),
+            None => line,
+        };
         let sent = match (template, &self.operation) {
             (Some(template), Some(operation)) => Some(operation.fill_in(&template, str::to_owned)),
             (None, Some(operation)) => Some(operation.to_string()),

@@ -79,7 +79,11 @@ impl Evaluation<'_> {
         key: &str,
         value: &TextCondition,
     ) -> Result<CheckOutcome, RunError> {
-        let result = await_value(experiment, client, key, value, self.wanted, self.deadline, self.interval)?;
+        // A read that may be stale must become current in the time that servers have to converge.
+        let may_be_stale = experiment.settings().server_program.has_stale_reads();
+        let converged_at = experiment.cluster().now() + experiment.system().convergence_limit();
+        let deadline = self.deadline.or(may_be_stale.then_some(converged_at));
+        let result = await_value(experiment, client, key, value, self.wanted, deadline, self.interval)?;
         self.outcome(experiment, result, 1, None)
     }
 

@@ -24,7 +24,7 @@ use crate::commands::verification::dump_evidence::test_doubtful_dumps;
 use crate::commands::verification::read_back::{Occasion, READ_BACK, ReadBackResult, WriteSearch};
 use crate::commands::verification::recovery::{CONVERGED, PROGRESS, compare_recovered, recover_for_good};
 use crate::commands::verification::{
-    ALL, CHAINS, DURABLE, LEADERS, LINEARIZABLE, MESSAGES, PropertyOutcome, RunCheck, SESSIONS, conclude,
+    ALL, CHAINS, DURABLE, LEADERS, LINEARIZABLE, MESSAGES, ORDERED, PropertyOutcome, RunCheck, SESSIONS, conclude,
     promised_checks, verdict_line,
 };
 use crate::dump_reliance::rely_on_dumps;
@@ -233,7 +233,7 @@ impl Procedure<'_> {
                 continue;
             }
             let outcome = match check.name {
-                LINEARIZABLE | SESSIONS => judge_later_responses(experiment, self.evidence, check, position),
+                LINEARIZABLE | ORDERED | SESSIONS => judge_later_responses(experiment, self.evidence, check, position),
                 LEADERS => check.evaluate(experiment, self.evidence)?,
                 _ => continue,
             };
@@ -242,7 +242,9 @@ impl Procedure<'_> {
             let is_relied_on = self.has_held(check.name) || has_responses && self.summary.skipped.contains(&check.name);
             match &outcome {
                 // The wrong response is the one that a probe or a read has just failed on.
-                CheckOutcome::Violated(_) if is_reported && check.name == LINEARIZABLE => self.withdraw(check.name),
+                CheckOutcome::Violated(_) if is_reported && [LINEARIZABLE, ORDERED].contains(&check.name) => {
+                    self.withdraw(check.name)
+                }
                 CheckOutcome::Violated(_) => self.take(experiment, check.name, outcome)?,
                 CheckOutcome::Undecided(cause) if cause.kind != GapKind::NoEvidence && is_relied_on => {
                     self.take(experiment, check.name, outcome)?;
@@ -322,7 +324,9 @@ impl Procedure<'_> {
     /// Returns whether the checks imply that every acknowledged write can be read after a recovery.
     fn promises_final_values(&self, experiment: &Experiment) -> bool {
         let is_implied = match experiment.consistency() {
-            Consistency::Consensus => self.promises(LINEARIZABLE) && self.promises(PROGRESS),
+            Consistency::Consensus => {
+                (self.promises(LINEARIZABLE) || self.promises(ORDERED)) && self.promises(PROGRESS)
+            }
             Consistency::Eventual => self.promises(CONVERGED),
         };
         is_implied && experiment.settings().promises.get(DURABLE) != Some(&false)

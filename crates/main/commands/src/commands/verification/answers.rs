@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_checker::consistency::{
     Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, has_only_justified_refusals, judge,
-    judge_sessions,
+    judge_sessions, without_stale_reads,
 };
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
@@ -12,14 +12,14 @@ use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_system::Evidence;
 
-use crate::commands::verification::{LINEARIZABLE, PropertyOutcome, PropertyViolation, RunCheck};
+use crate::commands::verification::{PropertyOutcome, PropertyViolation, RunCheck};
 use crate::judge::ResponseCheck;
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
-/// Checks whether the answers of clients satisfy `guarantee`.
-pub(super) fn check_history(experiment: &Experiment, evidence: &Evidence, guarantee: Guarantee) -> PropertyOutcome {
-    check_calls(experiment, &evidence.operations(), guarantee)
+/// Checks whether the answers of clients have an order with this property.
+pub(super) fn check_history(experiment: &Experiment, evidence: &Evidence, property: ResponseCheck) -> PropertyOutcome {
+    check_calls(experiment, &evidence.operations(), property)
 }
 
 /// Judges a history again that `check` has seen up to `position`, with the reads of `verify all`.
@@ -30,12 +30,13 @@ pub(super) fn judge_later_responses(
     position: u64,
 ) -> PropertyOutcome {
     let is_later = |call: &&Call| call.ended.is_some_and(|ended| ended.number > position);
-    let outcome = if check.name == LINEARIZABLE {
+    let property = ResponseCheck::named(check.name).expect("the check is about responses");
+    let outcome = if property != ResponseCheck::Sessions {
         // A history is linearizable if that of each key is (Herlihy and Wing, 1990, section 3.1).
         let all = evidence.operations_with_read_back();
         let keys: BTreeSet<_> = all.iter().filter(is_later).map(|call| call.operation().key()).collect();
         let calls: Vec<_> = all.iter().filter(|call| keys.contains(call.operation().key())).cloned().collect();
-        check_calls(experiment, &calls, Guarantee::Linearizable)
+        check_calls(experiment, &calls, property)
     } else if evidence.operations().iter().any(|call| is_later(&call)) {
         // Reading back goes from server to server outside of any session.
         check_sessions(experiment, evidence)
@@ -45,7 +46,7 @@ pub(super) fn judge_later_responses(
     check.weigh(experiment, evidence, outcome)
 }
 
-fn check_calls(experiment: &Experiment, operations: &[Call], guarantee: Guarantee) -> PropertyOutcome {
+fn check_calls(experiment: &Experiment, operations: &[Call], property: ResponseCheck) -> PropertyOutcome {
     if operations.is_empty() {
         return PropertyOutcome::no_evidence("no client has invoked an operation");
     }
@@ -57,8 +58,10 @@ fn check_calls(experiment: &Experiment, operations: &[Call], guarantee: Guarante
     // The search for a possible order may take very long. It stops when the run is interrupted or reaches its time
     // limit.
     let must_end = || experiment.cluster().must_end();
+    let guarantee = if property == ResponseCheck::Sequential { Guarantee::Sequential } else { Guarantee::Linearizable };
     let question = Question { guarantee, ..Question::default() };
     let check = |calls: &[Call]| {
+        let calls = if property == ResponseCheck::Ordered { &without_stale_reads(calls) } else { calls };
         judge(calls, &question, &Budget::until(&must_end)).expect("all of these are operations on keys")
     };
     let HistoryVerdict { verdict, mut text, mut problems } = check(operations);
@@ -81,7 +84,7 @@ fn check_calls(experiment: &Experiment, operations: &[Call], guarantee: Guarante
 /// Notes which responses need no further check, after the check `name`. A weaker or a stronger check than the promised
 /// one says nothing about the promise.
 pub(super) fn note_coverage(experiment: &mut Experiment, evidence: &Evidence, name: &str, outcome: &PropertyOutcome) {
-    let promised = ResponseCheck::promised_by(experiment.consistency());
+    let promised = ResponseCheck::promised_by(&experiment.settings().server_program);
     let implies_promise_is_broken = name == promised.name() || promised == ResponseCheck::Linearizable;
     match outcome {
         PropertyOutcome::Violated(_) if ResponseCheck::named(name).is_some() && implies_promise_is_broken => {

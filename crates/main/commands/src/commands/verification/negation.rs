@@ -6,18 +6,17 @@
 use splitbrain_core::base::{Verdict, counted};
 use splitbrain_core::finding::GapKind;
 use splitbrain_core::wording::CommandFailure;
-use splitbrain_protocols::Consistency;
 
 use crate::command::Statement;
 use crate::commands::verification::all::check_everything;
 use crate::commands::verification::recovery::CONVERGED;
 use crate::commands::verification::{
-    ALL, AVAILABLE, LINEARIZABLE, NO_HISTORY, PropertyOutcome, SEQUENTIAL, Verify, WantedChecks, conclude, first_line,
-    verdict_line,
+    ALL, AVAILABLE, LINEARIZABLE, NO_HISTORY, ORDERED, PropertyOutcome, SEQUENTIAL, Verify, WantedChecks, conclude,
+    first_line, verdict_line,
 };
-use crate::judge::{CheckOutcome, UndecidedCause};
+use crate::judge::{CheckOutcome, ResponseCheck, UndecidedCause};
 use crate::state::Experiment;
-use splitbrain_orchestrator::RunError;
+use splitbrain_orchestrator::{RunError, ServerProgram};
 
 /// The results of the checks of one `! verify`.
 #[derive(Default)]
@@ -85,7 +84,7 @@ impl Results {
         match outcome {
             PropertyOutcome::Violated(violation) => {
                 experiment.transcribe(&format!("{name}: violated, as expected"))?;
-                if shows_wrong_data(name, experiment.consistency()) {
+                if shows_wrong_data(name, &experiment.settings().server_program) {
                     experiment.judge_mut().expect_wrong_data();
                 }
                 self.violations.push(format!("{name}: {}", first_line(&violation.text)));
@@ -106,12 +105,14 @@ impl Results {
 }
 
 /// Returns whether a violation of this check means that the final values of keys may be wrong too.
-fn shows_wrong_data(name: &str, consistency: Consistency) -> bool {
+fn shows_wrong_data(name: &str, program: &ServerProgram) -> bool {
+    let promised = ResponseCheck::promised_by(program);
     match name {
         // Servers that were unavailable or apart must still have their data after a recovery.
         AVAILABLE | CONVERGED => false,
-        // Eventual consistency does not promise the order of operations.
-        LINEARIZABLE | SEQUENTIAL => consistency == Consistency::Consensus,
+        // Servers need not keep an order that they do not promise.
+        LINEARIZABLE | SEQUENTIAL => promised == ResponseCheck::Linearizable,
+        ORDERED => promised != ResponseCheck::Sessions,
         _ => true,
     }
 }

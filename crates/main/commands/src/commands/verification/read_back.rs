@@ -7,7 +7,7 @@
 
 use std::rc::Rc;
 
-use splitbrain_checker::consistency::Budget;
+use splitbrain_checker::consistency::{Budget, without_stale_reads};
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::store::Value;
@@ -22,6 +22,7 @@ use crate::commands::verification::lost_writes::{Store, WrittenKeys, describe_va
 use crate::commands::verification::recovery::{CONVERGED, Reach, progress_limit, unless_excused};
 use crate::commands::verification::{DURABLE, PropertyOutcome, PropertyViolation};
 use crate::execution::wait;
+use crate::judge::ResponseCheck;
 use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, ServerProgram, SystemPart};
 
@@ -151,10 +152,9 @@ impl WriteSearch {
         } else {
             self.await_final_values(experiment, evidence, occasion, &reach)?
         };
-        let is_eventual = experiment.consistency() == Consistency::Eventual;
         Ok(match (defect, reach.obstacle) {
             // Under consensus, no fault allows a server to return an old value.
-            (Some(Defect::Loss(problem)), Some(_)) if !is_eventual && can_read(experiment) => {
+            (Some(Defect::Loss(problem)), Some(_)) if has_current_reads(experiment) => {
                 ReadBackResult::Violated(DURABLE, describe_loss(*problem))
             }
             (Some(Defect::Loss(problem)), Some(obstacle)) => ReadBackResult::Undecided(format!(
@@ -199,7 +199,7 @@ impl WriteSearch {
             let Some(defect) = self.examine(experiment, evidence, occasion, reach)? else { return Ok(None) };
             let is_final = match defect {
                 // Under consensus no later read can make up for a wrong one.
-                Defect::Loss(_) => can_read(experiment) && experiment.consistency() == Consistency::Consensus,
+                Defect::Loss(_) => has_current_reads(experiment),
                 Defect::FailedRead(_, code) => code == ErrorCode::NOT_SUPPORTED || reach.obstacle.is_some(),
                 Defect::NoAccess(gap) => reach.obstacle.is_some() || gap == AccessGap::NoRoute && !occasion.is_last,
                 Defect::Difference(_) => false,
@@ -277,7 +277,7 @@ impl WriteSearch {
             }
             stores.push((server, store));
         }
-        let history = FinalHistory::at(evidence, position);
+        let history = FinalHistory::at(experiment, evidence, position);
         let find_loss = |store: &(NodeName, Store)| self.find_loss(experiment, &history, reach, store);
         if reach.obstacle.is_some() {
             return Ok(stores.iter().find_map(find_loss).map_or(Inspection::Complete, Inspection::Lacking));
@@ -320,7 +320,7 @@ impl WriteSearch {
         {
             return Ok(Some(Defect::Difference(how)));
         }
-        let history = FinalHistory::at(evidence, position);
+        let history = FinalHistory::at(experiment, evidence, position);
         // Equal stores need only one search for an order of the operations.
         let mut distinct = stores.clone();
         distinct.dedup_by(|(_, one), (_, other)| reach.obstacle.is_none() && one == other);
@@ -382,14 +382,17 @@ impl WriteSearch {
 struct FinalHistory(Rc<[Call]>);
 
 impl FinalHistory {
-    fn at(evidence: &Evidence, position: u64) -> Self {
-        let calls = evidence.operations();
-        if evidence.position() == position {
-            return Self(calls);
+    fn at(experiment: &Experiment, evidence: &Evidence, position: u64) -> Self {
+        let mut calls = evidence.operations();
+        if evidence.position() != position {
+            let later = calls.iter().filter(|call| call.begun.number > position);
+            let later = later.map(|call| Call { ended: None, outcome: CallOutcome::Unknown, ..call.clone() });
+            calls = history_until(&calls, position).into_iter().chain(later).collect();
         }
-        let later = calls.iter().filter(|call| call.begun.number > position);
-        let later = later.map(|call| Call { ended: None, outcome: CallOutcome::Unknown, ..call.clone() });
-        Self(history_until(&calls, position).into_iter().chain(later).collect())
+        if experiment.settings().server_program.has_stale_reads() {
+            calls = without_stale_reads(&calls).into();
+        }
+        Self(calls)
     }
 }
 
@@ -438,6 +441,12 @@ fn are_stores_enough(experiment: &mut Experiment, evidence: &Evidence, occasion:
         experiment.judge_mut().note_omission(EVERY_SERVER, reason);
     }
     Ok(has_chain)
+}
+
+/// Returns whether the servers can be read, and promise that a read shows every acknowledged write.
+fn has_current_reads(experiment: &Experiment) -> bool {
+    can_read(experiment)
+        && ResponseCheck::promised_by(&experiment.settings().server_program) == ResponseCheck::Linearizable
 }
 
 fn can_read(experiment: &Experiment) -> bool {

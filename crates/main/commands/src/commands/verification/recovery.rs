@@ -20,7 +20,7 @@ use crate::commands::verification::lost_writes::describe_value;
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
 use crate::dump_reliance::rely_on_dumps;
 use crate::execution::{await_consoles, restore_connections, settle, wait};
-use crate::judge::{ActiveFaults, CheckScope, Excuse, FailedAttempts};
+use crate::judge::{ActiveFaults, CheckScope, Excuse, FailedAttempts, ResponseCheck};
 use crate::readiness::await_readiness;
 use crate::start_lines::type_start_lines;
 use crate::state::Experiment;
@@ -295,7 +295,8 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
         let reason = format!("{text} (time limit: {limit})");
         let violation = PropertyViolation::of_kind(reason.clone(), |_| FailureKind::FailedProbe { reason, operation });
         // Faults can delay a response, but must not falsify it.
-        if has_wrong_value && experiment.consistency() == Consistency::Consensus {
+        let promised = ResponseCheck::promised_by(&experiment.settings().server_program);
+        if has_wrong_value && promised == ResponseCheck::Linearizable {
             return Ok(violation.into());
         }
         return Ok(unless_excused(experiment, evidence, begin, &experiment.cluster().node_names(), violation));
@@ -420,7 +421,7 @@ pub(super) fn probe_clients(
             tickets.push((client, submit(experiment, *client, operation(client))?));
         }
         for (client, ticket) in tickets {
-            let completion = await_probe(experiment, *client, &operation(client), ticket, deadline)?;
+            let completion = await_probe(experiment, *client, &operation(client), &value, ticket, deadline)?;
             if let Some(violation) = probe_violation(completion.as_ref(), &value, experiment.consistency()) {
                 let operation = operation(client).to_string();
                 let mut text = format!("`{operation}` from {client} {violation}");
@@ -437,11 +438,13 @@ pub(super) fn probe_clients(
 }
 
 /// Waits for an operation of [`probe_clients`]. A client with a network gives up a write whose result is unknown, as
-/// during an election. Writing the same value again does no harm, so it does that until `deadline`.
+/// during an election. Writing the same value again does no harm, so it does that until `deadline`. A read that may be
+/// stale is repeated too, until it finds `value`.
 fn await_probe(
     experiment: &mut Experiment,
     client: NodeName,
     operation: &Operation,
+    value: &Value,
     mut ticket: OperationTicket,
     mut deadline: Time,
 ) -> Result<Option<Completion>, RunError> {
@@ -461,7 +464,11 @@ fn await_probe(
         }
         let is_unknown = matches!(&completion, Some(Completion::Error(error)) if error.code == ErrorCode::TIMEOUT);
         let now = experiment.cluster().now();
-        if !is_unknown || !experiment.cluster().capabilities(client).network || now >= deadline {
+        let is_stale = experiment.settings().server_program.has_stale_reads()
+            && completion.as_ref().is_some_and(claims_other_state)
+            && probe_violation(completion.as_ref(), value, Consistency::Consensus).is_some();
+        let is_repeated = is_stale || is_unknown && experiment.cluster().capabilities(client).network;
+        if !is_repeated || now >= deadline {
             return Ok(completion);
         }
         wait(experiment, pauses.next(now, deadline))?;

@@ -42,11 +42,11 @@ fn check_leaders(experiment: &mut Experiment, evidence: &Evidence) -> Result<(),
 }
 
 fn check_responses(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
-    let promised = ResponseCheck::promised_by(experiment.consistency());
+    let promised = ResponseCheck::promised_by(&experiment.settings().server_program);
     let has_sockets = experiment.settings().is_sampled();
     let is_switched_off = experiment.settings().promises.get(promised.name()) == Some(&false);
-    // Servers with sockets promise only what `agreement consensus` says.
-    let is_unpromised = has_sockets && promised != ResponseCheck::Linearizable;
+    // Servers with sockets promise nothing about responses under `agreement eventual`.
+    let is_unpromised = has_sockets && promised == ResponseCheck::Sessions;
     if is_switched_off || is_unpromised || experiment.judge().has_checked_responses(evidence.position()) {
         return Ok(());
     }
@@ -59,7 +59,7 @@ fn check_responses(experiment: &mut Experiment, evidence: &Evidence) -> Result<(
         match promised.find_violation(&beyond_reach_of(writers, &calls), true) {
             Some(proven) => violation = proven,
             None if writers.iter().any(|writer| writer.is_optional) => return Ok(()),
-            None => return experiment.report(unexplained_change(writers, &violation)),
+            None => return experiment.report(unexplained_change(writers, promised, &violation)),
         }
     }
     let HistoryVerdict { text, problems, .. } = violation;
@@ -96,11 +96,12 @@ fn beyond_reach_of(writers: &[OtherWriter], calls: &[Call]) -> Vec<Call> {
 }
 
 /// Returns the gap of a violation that one of these writers may explain.
-fn unexplained_change(writers: &[OtherWriter], violation: &HistoryVerdict) -> Finding {
+fn unexplained_change(writers: &[OtherWriter], promised: ResponseCheck, violation: &HistoryVerdict) -> Finding {
     let (_, evidence) = violation.text.split_once('\n').unwrap_or_default();
+    let name = promised.name();
     let message = format!(
-        "the responses are not linearizable, unless this line or a later command has changed keys; if so, put \
-         `may` before it, and if not, add `verify linearizable`\n{evidence}"
+        "the responses are not {name}, unless this line or a later command has changed keys; if so, put \
+         `may` before it, and if not, add `verify {name}`\n{evidence}"
     );
     Finding::new(Code::UnexplainedChange, message).at(writers[0].line)
 }

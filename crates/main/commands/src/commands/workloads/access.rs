@@ -4,8 +4,9 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::gateway::Access;
 
 use crate::command::NodeNeeds;
+use crate::commands::workloads::consoles::client_programs;
 use crate::state::{Experiment, WorkloadRun};
-use splitbrain_orchestrator::RequestKinds;
+use splitbrain_orchestrator::{NodeSpec, RequestKinds, SystemPart};
 
 /// How the requests of a workload reach its servers.
 pub(super) struct WorkloadRoute {
@@ -13,10 +14,12 @@ pub(super) struct WorkloadRoute {
     pub targets: Option<Vec<NodeName>>,
     /// What a server must take to be addressed.
     pub request_kinds: RequestKinds,
-    /// The servers that get requests.
+    /// The servers that get requests. If client programs take them, the server that each of these has joined.
     pub servers: Vec<NodeName>,
-    /// The live client nodes that run the adapters. Empty without `at=clients`.
+    /// The live client nodes that run the adapters or the client programs. Empty if requests go to the servers.
     pub client_nodes: Vec<NodeName>,
+    /// The nodes at whose consoles the requests are typed, one for each entry of `servers`. Empty if none is typed.
+    pub consoles: Vec<NodeName>,
     pub has_adapters: bool,
     /// Whether compare-and-set requests can reach all servers.
     pub has_cas: bool,
@@ -31,6 +34,10 @@ impl WorkloadRoute {
         let is_for_all = at_clients && !experiment.system().joined_servers().iter().any(has_adapter);
         let request_kinds = if is_for_all { RequestKinds::Nothing } else { requests };
         let servers = addressed_servers(experiment, request_kinds, at_clients, targets.as_deref());
+        let specs = || servers.iter().map(|server| experiment.cluster().spec_of(*server));
+        if !servers.is_empty() && specs().all(|spec| spec.is_some_and(NodeSpec::types_requests)) {
+            return Self::at_consoles(experiment, servers, targets);
+        }
         let has_adapters = at_clients || servers.iter().any(has_adapter);
         let lacks_command =
             |server| matches!(access_of(server), Some(Access::Commands(commands)) if commands.cas.is_none());
@@ -45,7 +52,21 @@ impl WorkloadRoute {
             client_nodes.extend(&experiment.settings().clients);
             client_nodes.retain(|node| has_adapter(node) && fits(node) && experiment.cluster().is_alive(*node));
         }
-        Self { targets, request_kinds, servers, client_nodes, has_adapters, has_cas }
+        Self { targets, request_kinds, servers, client_nodes, consoles: Vec::new(), has_adapters, has_cas }
+    }
+
+    fn at_consoles(experiment: &Experiment, mut servers: Vec<NodeName>, targets: Option<Vec<NodeName>>) -> Self {
+        let has_cas = servers.iter().all(|server| experiment.system().offers(*server, SystemPart::Cas));
+        let mut client_nodes = Vec::new();
+        let mut consoles = servers.clone();
+        if experiment.system().has_client_console(servers[0], SystemPart::Put) {
+            let mut programs = client_programs(experiment);
+            programs.retain(|(_, server)| servers.contains(server));
+            (client_nodes, servers) = programs.into_iter().unzip();
+            consoles.clone_from(&client_nodes);
+        }
+        let request_kinds = RequestKinds::KeyValue;
+        Self { targets, request_kinds, servers, client_nodes, consoles, has_adapters: true, has_cas }
     }
 
     /// Returns a server that the script names, but that cannot take the requests.

@@ -21,10 +21,11 @@ const READERS: usize = 4;
 /// Completes the running workload. Returns it, with the number of messages between servers that its metrics count.
 pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u64), RunError> {
     let now = experiment.cluster().now();
+    let has_stale_reads = experiment.settings().server_program.has_stale_reads();
     let run = experiment.workloads_mut().running.as_mut().expect("the caller has checked it");
     run.end_load(now);
     // Servers that have just passed a probe have recovered, but may not have converged.
-    let has_recovered = run.served_at == Some(now) && !run.workload.measures_the_end();
+    let has_recovered = run.served_at == Some(now) && !run.workload.measures_the_end() && !has_stale_reads;
     let recovery = if has_recovered { Span(0) } else { RECOVERY };
     let remaining = run.until - now;
     wait(experiment, remaining)?;
@@ -70,7 +71,9 @@ fn await_answers(experiment: &mut Experiment) -> Result<(), RunError> {
 fn send_final_round(experiment: &mut Experiment, round: u32, recovery: Span) -> Result<bool, RunError> {
     let Some((run, cluster)) = experiment.workload_and_cluster() else { return Ok(false) };
     // A server that did not answer in the last round would cost a timeout in each.
-    let may_answer = |client: &WorkloadClient| cluster.is_running(client.server) && (round == 0 || client.is_answered);
+    let may_answer = |client: &WorkloadClient| {
+        cluster.is_running(client.server) && client.is_free() && (round == 0 || client.is_answered)
+    };
     let mut requests = Vec::new();
     for (index, client) in run.clients.iter().enumerate() {
         if may_answer(client)
@@ -136,6 +139,10 @@ impl Readers<Experiment> for WorkloadReaders {
 
 /// Returns the running servers that the workload can reach now, including those that have joined since it began.
 fn servers_to_read(experiment: &Experiment, run: &WorkloadRun) -> Vec<NodeName> {
+    if run.has_consoles() {
+        let readers = run.clients.iter().filter(|client| client.is_free());
+        return readers.map(|client| client.server).filter(|server| experiment.cluster().is_running(*server)).collect();
+    }
     let at_clients = !run.client_nodes.is_empty();
     let mut servers = addressed_servers(experiment, run.request_kinds, at_clients, run.targets.as_deref());
     // An adapter at a client node still reaches a server whose program has changed.
@@ -151,13 +158,15 @@ fn servers_to_read(experiment: &Experiment, run: &WorkloadRun) -> Vec<NodeName> 
 }
 
 /// Gives each of these servers at least [`READERS`] clients, also one that has joined during the workload. Returns the
-/// server of each client.
+/// server of each client. A console keeps its one client.
 fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> Vec<Vec<NodeName>> {
     let reserved = experiment.settings().clients.clone();
-    let (WorkloadRun { clients, .. }, cluster) = experiment.workload_and_cluster().expect("it still runs");
+    let (run, cluster) = experiment.workload_and_cluster().expect("it still runs");
+    let readers = if run.has_consoles() { 1 } else { READERS };
+    let clients = &mut run.clients;
     for &server in servers {
         let existing = clients.iter().filter(|client| client.server == server).count();
-        for _ in existing..READERS {
+        for _ in existing..readers {
             clients.push(WorkloadClient::new(cluster.add_caller(&reserved), server));
         }
     }
@@ -165,5 +174,5 @@ fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> Vec<Vec<Nod
     for client in clients.iter_mut().filter(|client| servers.contains(&client.server)) {
         client.is_answered = false;
     }
-    clients.iter().map(|client| vec![client.server]).collect()
+    clients.iter().map(|client| Vec::from_iter(client.is_free().then_some(client.server))).collect()
 }

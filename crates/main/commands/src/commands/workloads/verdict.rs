@@ -2,6 +2,8 @@
 //!
 //! Deliberately missing: the rules of each workload, which are in splitbrain-checker. No time passes here.
 
+use std::collections::BTreeMap;
+
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_checker::workload::{
     NO_ACKNOWLEDGED_WRITE, NO_SUCCESSFUL_READ, WorkloadReport, WriteEvidence, common_figures, has_only_failed_reads,
@@ -15,6 +17,7 @@ use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_system::Evidence;
 
 use crate::commands::workloads::access::has_lost_access;
+use crate::commands::workloads::consoles::{describe_open_line, unproven_silence};
 use crate::judge::{
     CheckOutcome, CheckScope, CheckViolation, Excuse, FailedAttempts, LinkFilter, RenderedViolation, UndecidedCause,
 };
@@ -140,7 +143,12 @@ fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut Workl
     let services = &experiment.settings().services;
     let excuse_of = |server| server_excuse(experiment, run, server).or_else(|| adapter_excuse(experiment, run));
     let is_unproven = is_silence_unproven(experiment, run);
-    let is_excused = |server: &NodeName| is_unproven || excuse_of(*server).is_some();
+    let blocked: BTreeMap<_, _> =
+        run.clients.iter().filter_map(|client| Some((client.server, unproven_silence(experiment, client)?))).collect();
+    let is_excused = |server: &NodeName| is_unproven || excuse_of(*server).is_some() || blocked.contains_key(server);
+    // Without a fault as its cause, such a console leaves open whether its server works.
+    let unexplained = blocked.iter().find(|(server, _)| excuse_of(**server).is_none());
+    report.unknown.extend(unexplained.map(|(_, reason)| reason.clone()));
     let never = services.describe(|| what_never_succeeded(&run.operations));
     report.unknown.extend(never.in_outage);
     if run.clients.iter().all(|client| is_excused(&client.server)) {
@@ -176,7 +184,12 @@ fn unexcused_silence(experiment: &Experiment, run: &WorkloadRun, server: NodeNam
     let last = run.operations.iter().filter(|call| call.asked() == server).filter_map(Call::succeeded).max();
     let last = last.map(|last| format!("; a request last succeeded at {}", last.at)).unwrap_or_default();
     let unanswered = run.operations.iter().rfind(|call| call.asked() == server).map(|call| call.event);
-    let text = experiment.render(format_args!("{server} stopped responding, and no active fault explains it{last}"));
+    let mut text =
+        experiment.render(format_args!("{server} stopped responding, and no active fault explains it{last}"));
+    let mut clients = run.clients.iter().filter(|client| client.server == server);
+    if let Some(line) = clients.find_map(|client| describe_open_line(experiment, client)) {
+        text += &format!("; {line}");
+    }
     Problem::of(unanswered, text).with_code(Code::StoppedResponding)
 }
 
@@ -300,7 +313,10 @@ fn last_adapter_failure(run: &WorkloadRun) -> Option<String> {
     for client in &run.clients {
         if let Some((_, text)) = &client.adapter_failure {
             let text = on_one_line(&beginning(text, 2 * limits::QUOTED_BYTES)).into_owned();
-            return Some(format!("the last request for {} failed in its adapter: {text}", client.server));
+            return Some(match &client.console {
+                Some(console) => format!("the last request at the console of {} failed: {text}", console.node),
+                None => format!("the last request for {} failed in its adapter: {text}", client.server),
+            });
         }
     }
     None

@@ -7,17 +7,28 @@ use splitbrain_core::wire::ErrorCode;
 
 use super::conversation::{Encoding, Failure, GatewayAnswer};
 
-/// The options `missing` and `mismatch`.
+/// The options `missing`, `mismatch` and `refused`.
 #[derive(Clone, Default)]
 pub struct ResultPatterns {
     missing: Option<Regex>,
     mismatch: Option<Regex>,
+    refused: Option<Regex>,
 }
 
 impl ResultPatterns {
     pub fn of(commands: &ClientCommands) -> Self {
         let compiled = |text: &Option<String>| text.as_deref().map(|text| compile(text).expect("`run` has checked it"));
-        Self { missing: compiled(&commands.missing), mismatch: compiled(&commands.mismatch) }
+        Self {
+            missing: compiled(&commands.missing),
+            mismatch: compiled(&commands.mismatch),
+            refused: compiled(&commands.refused),
+        }
+    }
+
+    /// Turns a failure with an unknown result into a refusal, if its text proves that.
+    pub fn classify(&self, failure: Failure) -> Failure {
+        let is_refusal = self.refused.as_ref().is_some_and(|pattern| pattern.is_match(&failure.text));
+        if is_refusal && !failure.code.is_definite() { Failure::refused(failure.text) } else { failure }
     }
 
     /// Returns the definite error that a text reports, if it does.

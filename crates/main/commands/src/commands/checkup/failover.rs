@@ -1,0 +1,127 @@
+//! Measures how long servers take to start and to fail over, so that scenarios can allow for a slow system.
+
+use splitbrain_core::base::Span;
+use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::Completion;
+use splitbrain_orchestrator::RunError;
+use splitbrain_system::PollPauses;
+
+use crate::commands::checkup::{KEY, Trial, VALUE};
+use crate::commands::leaders::detect_leader;
+use crate::execution::wait;
+
+/// How long servers may take to elect a leader.
+const ELECTION_LIMIT: Span = Span::seconds(60);
+/// The pauses between questions for the leader are a fraction of the time so far, which bounds the error of the result.
+const ELECTION_POLL_DIVISOR: u64 = 8;
+const MIN_ELECTION_POLL: Span = Span::milliseconds(200);
+/// Scenarios get this multiple of the measured time, because the next election may need a second round.
+const MARGIN: u64 = 2;
+
+impl Trial<'_> {
+    /// Notes that the servers were not ready after the time that the script has given them, but only `delay` later.
+    pub(super) fn note_late_start(&mut self, delay: Span) {
+        if delay > Span(0) {
+            self.note_recovery(self.allowed_failover.unwrap_or_default() + delay);
+        }
+    }
+
+    fn note_recovery(&mut self, time: Span) {
+        self.slowest_recovery = self.slowest_recovery.max(in_tenths(time));
+    }
+
+    /// Measures how long the servers take to replace their dead leader. Returns a remark on that.
+    pub(super) fn measure_election(&mut self) -> Result<String, RunError> {
+        let Some(time) = self.await_leader()? else {
+            return Ok(format!("; no other server led within {ELECTION_LIMIT}"));
+        };
+        self.note_recovery(time);
+        Ok(format!("; another server led within {time}"))
+    }
+
+    /// Pauses each server in turn, since any may be the leader, and measures the time until a write succeeds. Returns a
+    /// remark on that.
+    pub(super) fn measure_with_pauses(&mut self) -> Result<String, RunError> {
+        let put = Operation::Put { key: KEY.into(), value: VALUE.into() };
+        let mut longest = None;
+        for (index, server) in self.servers.clone().into_iter().enumerate() {
+            if !self.experiment.cluster().is_running(server) {
+                break;
+            }
+            let other = self.servers[(index + 1) % self.servers.len()];
+            self.experiment.system_mut().join(self.client, other)?;
+            let line = self.experiment.current_line();
+            self.experiment.cluster_mut().pause(server, line)?;
+            let time = self.await_write(&put)?;
+            longest = longest.max(time);
+            if self.experiment.cluster().is_paused(server) {
+                self.experiment.cluster_mut().resume(server)?;
+            }
+            // The next pause must not meet a cluster that still recovers from this one.
+            wait(self.experiment, self.allowed_failover.unwrap_or_default())?;
+            if time.is_none() && self.await_write(&put)?.is_none() {
+                break;
+            }
+        }
+        let Some(time) = longest else {
+            return Ok(format!("; no write succeeded within {ELECTION_LIMIT} while a server was paused"));
+        };
+        self.note_recovery(time);
+        Ok(format!("; with a server paused, a write succeeded within {}", in_tenths(time)))
+    }
+
+    /// Repeats a write. Returns how long it has taken until one succeeds, if one does.
+    pub(super) fn await_write(&mut self, put: &Operation) -> Result<Option<Span>, RunError> {
+        let begin = self.experiment.cluster().now();
+        let deadline = begin + ELECTION_LIMIT;
+        let mut pauses = PollPauses::default();
+        loop {
+            self.experiment.system_mut().sessions_mut().note_fault();
+            let completion = self.perform(put)?;
+            let now = self.experiment.cluster().now();
+            if matches!(completion, Completion::Ok(_)) {
+                return Ok(Some(now - begin));
+            }
+            if now >= deadline || !self.experiment.judge().failures().is_empty() {
+                return Ok(None);
+            }
+            wait(self.experiment, pauses.next(now, deadline))?;
+        }
+    }
+
+    /// Returns how long it has taken until a server leads, if one does.
+    pub(super) fn await_leader(&mut self) -> Result<Option<Span>, RunError> {
+        let mut waited = Span(0);
+        while waited <= ELECTION_LIMIT {
+            let begin = self.experiment.cluster().now();
+            detect_leader(self.experiment)?;
+            if self.experiment.cluster().leader().is_some() {
+                return Ok(Some(in_tenths(waited)));
+            }
+            wait(self.experiment, Span(waited.0 / ELECTION_POLL_DIVISOR).max(MIN_ELECTION_POLL))?;
+            waited = waited + (self.experiment.cluster().now() - begin);
+        }
+        Ok(None)
+    }
+
+    /// Records the value of `failover` that the scenarios need, if it is more than the script allows.
+    pub(super) fn report_needed_failover(&mut self) -> Result<(), RunError> {
+        let time = self.slowest_recovery;
+        let needed = Span::seconds(time.times(MARGIN).0.div_ceil(Span::seconds(1).0));
+        if self.allowed_failover.is_none_or(|allowed| needed <= allowed) {
+            return Ok(());
+        }
+        self.experiment.judge_mut().note_needed_failover(needed);
+        let message = format!(
+            "the servers took {time} to start or to fail over, so scenarios need `param failover = {needed}`; `master \
+             test` uses that value unless the system file has such a line"
+        );
+        self.experiment.report(Finding::new(Code::SlowFailover, message))
+    }
+}
+
+/// Rounds a time up to tenths of a second.
+fn in_tenths(time: Span) -> Span {
+    Span(time.0.next_multiple_of(Span::milliseconds(100).0))
+}
