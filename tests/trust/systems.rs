@@ -1,16 +1,19 @@
 //! One script gives the same results on every kind of system, or is refused with a reason: `--system`.
 
+mod console_workloads;
 mod consoles;
 mod default_system;
 mod dumps;
 mod examples;
 mod explanations;
+mod failover;
 mod files;
 mod http;
 mod operations;
 mod read_back;
 mod redis;
 mod scenarios;
+mod stale_reads;
 mod table;
 
 use crate::support::binary::golden;

@@ -11,7 +11,9 @@ mod failover;
 
 use std::collections::BTreeMap;
 
+use serde_json::json;
 use splitbrain_core::base::{NodeName, Span, counted};
+use splitbrain_core::gateway::Access;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
@@ -24,6 +26,7 @@ use splitbrain_system::{Inspected, PollPauses, Retries, Settings, States, names,
 use crate::command::{Command, CommandFacts, Statement, SystemNeed};
 use crate::commands::leaders::detect_leader;
 use crate::commands::operations::submit;
+use crate::commands::workloads::ask;
 use crate::execution::{await_consoles, handle_node_exits, settle, wait};
 use crate::judge::CheckOutcome;
 use crate::readiness::await_readiness;
@@ -36,6 +39,8 @@ const KEY: &str = "k7q";
 const MISSING_KEY: &str = "m5w";
 const VALUE: &str = "4711";
 const NEXT_VALUE: &str = "4712";
+const NUMBER_KEY: u64 = 7351;
+const NUMBER_VALUE: u64 = 4713;
 
 arguments! {
     /// `checkup [failover=TIME]`
@@ -82,10 +87,11 @@ impl Command for Checkup {
             slowest_recovery: Span(0),
             first_dumps: BTreeMap::new(),
             unreadable: Vec::new(),
+            writable: None,
         };
         let mut steps = 0;
         for (name, part, step) in STEPS {
-            if part.is_some_and(|part| !trial.offers(part)) {
+            if !trial.applies(name) || part.is_some_and(|part| !trial.offers(part)) {
                 continue;
             }
             let result = step(&mut trial)?;
@@ -116,13 +122,17 @@ impl Command for Checkup {
 
 type Step = fn(&mut Trial<'_>) -> Result<StepResult, RunError>;
 
+const WRITE_AT_EACH: &str = "write at each server";
+const NUMBERS: &str = "numbers";
+
 /// The steps in their order, each with the part that it tries.
-const STEPS: [(&str, Option<SystemPart>, Step); 10] = [
+const STEPS: [(&str, Option<SystemPart>, Step); 11] = [
     ("start", None, |trial| trial.start()),
     ("write", Some(SystemPart::Put), |trial| trial.write()),
     ("read", Some(SystemPart::Get), |trial| trial.read()),
     ("missing key", Some(SystemPart::Get), |trial| trial.read_missing()),
-    ("write at each server", Some(SystemPart::Put), |trial| trial.write_at_each()),
+    (WRITE_AT_EACH, Some(SystemPart::Put), |trial| trial.write_at_each()),
+    (NUMBERS, Some(SystemPart::Get), |trial| trial.until_caught_up(|trial| trial.numbers())),
     ("store", Some(SystemPart::Store), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Store))),
     ("chain", Some(SystemPart::Chain), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Chain))),
     ("cas", Some(SystemPart::Cas), |trial| trial.compare_and_set()),
@@ -140,6 +150,8 @@ struct Trial<'e> {
     slowest_recovery: Span,
     /// The servers that have served no read.
     unreadable: Vec<NodeName>,
+    /// A server that has performed a write.
+    writable: Option<NodeName>,
     /// The stores and chains before the write.
     first_dumps: BTreeMap<(SystemPart, NodeName), Vec<String>>,
 }
@@ -152,6 +164,20 @@ impl Trial<'_> {
             SystemPart::Leader => self.experiment.cluster().leader().is_some(),
             _ => self.experiment.system().offers(self.servers[0], part),
         }
+    }
+
+    /// Returns whether a step can fail with this kind of system.
+    fn applies(&self, step: &str) -> bool {
+        let spec = self.experiment.settings().server_program.networked();
+        match step {
+            WRITE_AT_EACH => spec.is_some() && !self.has_client_program(),
+            NUMBERS => spec.is_some_and(|spec| matches!(spec.access, Some(Access::Adapter(_)))),
+            _ => true,
+        }
+    }
+
+    fn has_client_program(&self) -> bool {
+        self.experiment.system().has_client_console(self.client, SystemPart::Put)
     }
 
     fn is_typed(&self, part: SystemPart) -> bool {
@@ -211,16 +237,15 @@ impl Trial<'_> {
 
     /// Requires that each server performs a write or refuses it. Otherwise a client that has chosen it could not go on.
     fn write_at_each(&mut self) -> Result<StepResult, RunError> {
-        let system = self.experiment.system();
-        if !system.settings().is_sampled() || system.has_client_console(self.client, SystemPart::Put) {
-            return Ok(Ok("the client chooses its server".to_owned()));
-        }
         let put = Operation::Put { key: KEY.into(), value: VALUE.into() };
         let mut results = Vec::new();
         for server in self.servers.clone() {
             self.experiment.system_mut().sessions_mut().direct_next_operation(self.client, server);
             let result = match self.perform(&put)? {
-                Completion::Ok(_) => "succeeds",
+                Completion::Ok(_) => {
+                    self.writable = Some(server);
+                    "succeeds"
+                }
                 Completion::Error(error) if error.code == ErrorCode::TEMPORARILY_UNAVAILABLE => "refuses",
                 // A client reads before it writes, and so passes this server by.
                 Completion::Error(_) if self.unreadable.contains(&server) && !self.is_typed(SystemPart::Put) => {
@@ -234,6 +259,25 @@ impl Trial<'_> {
             results.push(format!("{server} {result}"));
         }
         Ok(Ok(results.join("; ")))
+    }
+
+    /// Requires that an adapter takes the numbers of a workload, and does not turn them into strings.
+    fn numbers(&mut self) -> Result<StepResult, RunError> {
+        let Some(server) = self.writable else { return Ok(Ok("not tried, because no server took a write".to_owned())) };
+        let write = json!({"type": "write", "key": NUMBER_KEY, "value": NUMBER_VALUE});
+        let read = json!({"type": "read", "key": NUMBER_KEY});
+        for (request, expected) in
+            [(write, json!({"type": "write_ok"})), (read, json!({"type": "read_ok", "value": NUMBER_VALUE}))]
+        {
+            let response = ask(self.experiment, server, &request)?.unwrap_or_default();
+            if response["type"] != expected["type"] || request["type"] == "read" && response["value"] != NUMBER_VALUE {
+                let found = if response.is_null() { "no response".to_owned() } else { response.to_string() };
+                let expected = format!("{expected}, because workloads use numbers as keys and values");
+                let may_pass = response["code"] == ErrorCode::KEY_DOES_NOT_EXIST.0;
+                return Ok(Err(Problem { may_pass, request: Some(request), ..Problem::new(None, found, &expected) }));
+            }
+        }
+        Ok(Ok(format!("at {server}, as workloads send them")))
     }
 
     fn read(&mut self) -> Result<StepResult, RunError> {
@@ -259,6 +303,7 @@ impl Trial<'_> {
                     Err(Problem::new(Some(&get), format!("at {server}, {error}"), &expected))
                 }
                 Some((server, error)) => Ok(format!("at {}; {server} responds with {error}", names(&serving))),
+                None if trial.has_client_program() => Ok(format!("through the program of {}", trial.client)),
                 None => Ok(format!("at {}", names(&serving))),
             })
         })

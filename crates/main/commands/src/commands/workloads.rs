@@ -303,7 +303,7 @@ fn obstacle(cluster: &SimulatedCluster, servers: &[NodeName]) -> Option<CommandF
 
 /// Sends a server a request that belongs to no workload, and waits for the answer. Returns `None` if the answer does
 /// not arrive in time.
-fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<Option<Json>, RunError> {
+pub fn ask(experiment: &mut Experiment, server: NodeName, request: &Json) -> Result<Option<Json>, RunError> {
     let client = match experiment.workloads().caller {
         Some(client) => client,
         None => {

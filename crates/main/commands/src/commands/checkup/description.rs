@@ -14,6 +14,8 @@ pub(super) struct Problem {
     /// Whether the servers may only need more time.
     pub may_pass: bool,
     pub operation: Option<Operation>,
+    /// The message that was sent, if that was no operation.
+    pub request: Option<serde_json::Value>,
     pub found: String,
     pub expected: String,
     /// The pattern that decides about this result.
@@ -22,7 +24,14 @@ pub(super) struct Problem {
 
 impl Problem {
     pub fn new(operation: Option<&Operation>, found: String, expected: &str) -> Self {
-        Self { may_pass: false, operation: operation.cloned(), found, expected: expected.to_owned(), option: None }
+        Self {
+            may_pass: false,
+            operation: operation.cloned(),
+            request: None,
+            found,
+            expected: expected.to_owned(),
+            option: None,
+        }
     }
 
     pub fn of_operation(operation: &Operation, completion: &Completion, expected: &str) -> Self {
@@ -66,7 +75,7 @@ impl Problem {
             (template, None) => template,
         };
         let rows = [
-            ("sent:    ", sent),
+            ("sent:    ", self.request.as_ref().map(ToString::to_string).or(sent)),
             ("got:     ", Some(self.found.clone())),
             ("expected:", Some(self.expected.clone())),
             ("look at: ", line),
