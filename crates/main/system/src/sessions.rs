@@ -70,6 +70,8 @@ struct Session {
     next_attempt: Time,
     /// Until when the client may look for a server that serves, before it sends its write.
     probe_until: Option<Time>,
+    /// The first value of `probe_until`. A server may serve reads and refuse writes, so the next one is probed too.
+    probe_limit: Option<Time>,
     last_error: Option<String>,
     /// Whether the last failed attempt has got a response that says nothing about its result.
     has_got_error: bool,
@@ -213,6 +215,7 @@ impl System {
             failures: 0,
             next_attempt: now,
             probe_until,
+            probe_limit: probe_until,
             last_error: None,
             has_got_error: false,
             directed_at,
@@ -275,6 +278,7 @@ impl System {
             return Progress::Ended(session.error(ErrorCode::TEMPORARILY_UNAVAILABLE, reason));
         }
         session.attempt = None;
+        session.probe_until = session.probe_limit;
         session.last_error = Some(self.render(format_args!("{node}: {reason}")));
         session.failures += 1;
         session.next_attempt = self.cluster.now() + pause_after(session.failures, self.nodes_to_ask(session).len());

@@ -225,8 +225,13 @@ impl Trial<'_> {
         let begin = self.experiment.cluster().now();
         let mut completion = self.perform(&put)?;
         // The servers may not have elected a leader yet. A console may still owe its response.
-        if is_unknown(&completion) && !self.is_typed(SystemPart::Put) && self.await_write(&put)?.is_some() {
-            self.note_late_start(self.experiment.cluster().now() - begin);
+        if is_unknown(&completion) && !self.is_typed(SystemPart::Put) {
+            if self.await_write(&put)?.is_some() {
+                self.note_late_start(self.experiment.cluster().now() - begin);
+                return Ok(Ok(put.to_string()));
+            }
+            // A client reads first, and leaves a slow server early. This attempt shows what the write itself does.
+            self.experiment.system_mut().sessions_mut().direct_next_operation(self.client, self.servers[0]);
             completion = self.perform(&put)?;
         }
         Ok(match completion {
@@ -301,6 +306,9 @@ impl Trial<'_> {
             Ok(match first_error {
                 Some((server, error)) if serving.is_empty() || needs_all => {
                     Err(Problem::new(Some(&get), format!("at {server}, {error}"), &expected))
+                }
+                Some((server, error)) if error.code == ErrorCode::TEMPORARILY_UNAVAILABLE => {
+                    Ok(format!("at {}; not at {server}: {}", names(&serving), quoted(&error.text)))
                 }
                 Some((server, error)) => Ok(format!("at {}; {server} responds with {error}", names(&serving))),
                 None if trial.has_client_program() => Ok(format!("through the program of {}", trial.client)),

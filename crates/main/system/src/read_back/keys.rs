@@ -29,7 +29,8 @@ pub type KeyReads = BTreeMap<NodeName, Vec<Result<Option<Value>, ReadError>>>;
 pub struct ReadError {
     /// The error of the server, or a timeout.
     pub code: ErrorCode,
-    text: String,
+    /// Its explanation, which may be empty.
+    pub text: String,
 }
 
 impl ReadError {

@@ -46,8 +46,8 @@ struct Dialog {
     names_key: bool,
     /// How many responses it expects after the next one.
     repeats: u64,
-    /// Whether it has had one of several responses.
-    is_partly_answered: bool,
+    /// The last of its responses, while further ones are due.
+    last_response: Option<String>,
     /// Whether one of its responses has left the result open.
     may_have_effect: bool,
     /// The patterns in the order in which they are tried.
@@ -206,7 +206,7 @@ impl ConsoleDialogs {
             later.missed_line = Some(line.to_owned());
         }
         let dialog = &mut self.open[index];
-        dialog.is_partly_answered = true;
+        dialog.last_response = Some(line.to_owned());
         // One server may refuse what another one performs.
         if dialog.repeats == 0 || !matches!(response.meaning, Meaning::Refused | Meaning::Unknown) {
             let is_doubtful = dialog.may_have_effect && response.meaning == Meaning::Refused;
@@ -247,7 +247,7 @@ impl Dialog {
             typed,
             names_key: line.ok.as_ref().is_some_and(|ok| ok.contains("{key}")),
             repeats: line.repeats,
-            is_partly_answered: false,
+            last_response: None,
             may_have_effect: false,
             patterns,
             expires_at: None,
@@ -262,8 +262,8 @@ impl Dialog {
         if let Some(line) = &self.missed_line {
             return format!("printed `{}`, which counts as its response to an earlier line", quoted(line));
         }
-        if self.is_partly_answered {
-            return format!("printed fewer responses to `{typed}`{period} than `responses` says");
+        if let Some(line) = &self.last_response {
+            return format!("printed `{}` after `{typed}`, but not all of its `responses`{period}", quoted(line));
         }
         if self.unmatched.is_empty() {
             return format!("printed no line{period} after `{typed}`");

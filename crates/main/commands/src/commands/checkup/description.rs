@@ -41,6 +41,9 @@ impl Problem {
             Completion::Error(error) if error.code == ErrorCode::TIMEOUT && !error.text.is_empty() => {
                 error.text.replace(char::is_control, " ")
             }
+            Completion::Error(error) if error.code == ErrorCode::TEMPORARILY_UNAVAILABLE => {
+                format!("a refusal: {}", quoted(&error.text))
+            }
             Completion::Error(error) => format!("{} {}", error.code.err_name(), quoted(&error.text)),
         };
         Self::new(Some(operation), found, expected)
