@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <linux/aio_abi.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -315,6 +316,35 @@ static void closed_files(void) {
     SHOW(timerfd_gettime(fd, &(struct itimerspec){0}));
 }
 
+// Closes the first fd while the main thread waits for it. A second one, if there is one, then ends that wait.
+static void *close_later(void *fds) {
+    int *pair = fds;
+    usleep(300000);
+    close(pair[0]);
+    if (pair[1] >= 0) eventfd_write(pair[1], 1);
+    return NULL;
+}
+
+static void closed_while_waiting(void) {
+    for (int round = 0; round < 4; round++) {
+        int closed = eventfd(0, 0), other = eventfd(0, 0), pair[] = {closed, round % 2 ? other : -1};
+        struct pollfd both[] = {{closed, POLLIN, 0}, {other, POLLIN, 0}};
+        fd_set set;
+        FD_ZERO(&set);
+        FD_SET(closed, &set);
+        FD_SET(other, &set);
+        pthread_t thread;
+        pthread_create(&thread, NULL, close_later, pair);
+        int ready = round < 2 ? select(other + 1, &set, NULL, NULL, &(struct timeval){1, 0}) : poll(both, 2, 1000);
+        int error = errno;
+        pthread_join(thread, NULL);
+        // On a busy host, the fd may be closed before the wait begins.
+        int is_late = ready < 0 && error == EBADF && getenv("NATIVE");
+        SHOW(is_late || (ready > 0 && (round < 2 ? FD_ISSET(closed, &set) : both[0].revents == POLLNVAL)));
+        close(other);
+    }
+}
+
 static void process_ids(void) {
     int ends[2];
     struct ucred peer;
@@ -329,7 +359,7 @@ static void process_ids(void) {
 static const struct { const char *name; void (*run)(void); } CASES[] = {
     CASE(fifos), CASE(file_locks), CASE(system_v), CASE(signal_masks), CASE(signalfd_in_epoll), CASE(large_writes),
     CASE(wait_all), CASE(busy_reader), CASE(kernel_aio), CASE(orphans), CASE(sigio), CASE(descriptors),
-    CASE(closed_files), CASE(process_ids),
+    CASE(closed_files), CASE(closed_while_waiting), CASE(process_ids),
 };
 
 int main(int count, char **arguments) {

@@ -12,7 +12,8 @@ use crate::support::project::Project;
 #[test]
 fn blocking_syscalls_end_as_on_linux() {
     let directory = Project::with_program("program", "cc tests/supervisor/waits.c");
-    let native = stdout_of(&Command::new(directory.join("program")).current_dir(&directory).output().unwrap());
+    let mut program = Command::new(directory.join("program"));
+    let native = stdout_of(&program.env("NATIVE", "1").current_dir(&directory).output().unwrap());
     assert!(native.contains("\n  sigsuspend: EINTR\n") && !native.contains("FAILED"), "{native}");
     let supervised = output_of(directory.path(), &format!("{IDLE_SERVER}exec s1 \"./program\" within 900s\n"));
     for (supervised_line, native_line) in supervised.lines().zip(native.lines()) {

@@ -33,7 +33,10 @@ fn project_with(system: &str) -> Project {
     ]);
     let header = "include settings.txt\ncluster servers=$servers clients=1\nwait $failover";
     project.write("scripts/check.txt", format!("# master test: prerequisite\n{header}\ncheckup failover=$failover\n"));
-    project.write("scripts/death.txt", format!("# master test: scenario\n{header}\nkill s1\nwait $failover\nmust put c1 x 1\n"));
+    project.write(
+        "scripts/death.txt",
+        format!("# master test: scenario\n{header}\nkill s1\nwait $failover\nmust put c1 x 1\n"),
+    );
     project
 }
 

@@ -267,7 +267,7 @@ impl History {
         if answer["type"] != "error" {
             return self.end(header, client, CallOutcome::of_message(Some(answer)), None, None);
         }
-        let text = answer["text"].as_str().unwrap_or("no answer").to_owned();
+        let text = answer["text"].as_str().unwrap_or_default().to_owned();
         let error = Error { code: error_code(&answer), text: &text };
         self.end(header, client, CallOutcome::of_message(Some(answer)), None, Some(error))
     }

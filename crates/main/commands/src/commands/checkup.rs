@@ -57,7 +57,7 @@ impl Command for Checkup {
             phase: Phase::TakesTime,
             summary: "Try each part of the system once, and stop at the first one that does not work.",
             details: "The first client writes the key `k7q` at each server, and reads it there. The other steps are a \
-                      missing key, `cas`, the stores, the chains, the leader, and the restart of one server. A part that \
+                      missing key, the other client programs, `cas`, the stores, the chains, the leader, and the restart of one server. A part that \
                       the system lacks is left out. A failure shows what was sent, what came back, and the line to \
                       change. With `failover`, the command also measures how long the servers take to start, and to \
                       replace one of them. If that is over half of TIME, a note names the time that scenarios need. \
@@ -123,14 +123,16 @@ impl Command for Checkup {
 type Step = fn(&mut Trial<'_>) -> Result<StepResult, RunError>;
 
 const WRITE_AT_EACH: &str = "write at each server";
+const OTHER_CLIENTS: &str = "other clients";
 const NUMBERS: &str = "numbers";
 
 /// The steps in their order, each with the part that it tries.
-const STEPS: [(&str, Option<SystemPart>, Step); 11] = [
+const STEPS: [(&str, Option<SystemPart>, Step); 12] = [
     ("start", None, |trial| trial.start()),
     ("write", Some(SystemPart::Put), |trial| trial.write()),
     ("read", Some(SystemPart::Get), |trial| trial.read()),
     ("missing key", Some(SystemPart::Get), |trial| trial.read_missing()),
+    (OTHER_CLIENTS, Some(SystemPart::Get), |trial| trial.until_caught_up(|trial| trial.read_at_other_clients())),
     (WRITE_AT_EACH, Some(SystemPart::Put), |trial| trial.write_at_each()),
     (NUMBERS, Some(SystemPart::Get), |trial| trial.until_caught_up(|trial| trial.numbers())),
     ("store", Some(SystemPart::Store), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Store))),
@@ -172,6 +174,7 @@ impl Trial<'_> {
         match step {
             WRITE_AT_EACH => spec.is_some() && !self.has_client_program(),
             NUMBERS => spec.is_some_and(|spec| matches!(spec.access, Some(Access::Adapter(_)))),
+            OTHER_CLIENTS => self.has_client_program() && !self.other_clients().is_empty(),
             _ => true,
         }
     }
@@ -180,16 +183,31 @@ impl Trial<'_> {
         self.experiment.system().has_client_console(self.client, SystemPart::Put)
     }
 
+    fn other_clients(&self) -> Vec<NodeName> {
+        let nodes = self.experiment.cluster().node_names();
+        nodes.into_iter().filter(|node| !node.is_server() && *node != self.client).collect()
+    }
+
     fn is_typed(&self, part: SystemPart) -> bool {
         let spec = self.experiment.cluster().spec_of(self.client);
         matches!(spec.and_then(|spec| spec.source_of(part)), Some(PartSource::Console(_)))
     }
 
     fn perform(&mut self, operation: &Operation) -> Result<Completion, RunError> {
-        let ticket = submit(self.experiment, self.client, operation.clone())?;
+        self.perform_by(self.client, operation)
+    }
+
+    fn perform_by(&mut self, client: NodeName, operation: &Operation) -> Result<Completion, RunError> {
+        let ticket = submit(self.experiment, client, operation.clone())?;
         let completion = self.experiment.client().await_answer(ticket)?;
         settle(self.experiment)?;
         Ok(completion)
+    }
+
+    /// Sends an operation to this server alone, and only once.
+    fn perform_at(&mut self, server: NodeName, operation: &Operation) -> Result<Completion, RunError> {
+        self.experiment.system_mut().sessions_mut().direct_next_operation(self.client, server);
+        self.perform(operation)
     }
 
     /// Repeats a step while servers may still be catching up.
@@ -226,13 +244,7 @@ impl Trial<'_> {
         let mut completion = self.perform(&put)?;
         // The servers may not have elected a leader yet. A console may still owe its response.
         if is_unknown(&completion) && !self.is_typed(SystemPart::Put) {
-            if self.await_write(&put)?.is_some() {
-                self.note_late_start(self.experiment.cluster().now() - begin);
-                return Ok(Ok(put.to_string()));
-            }
-            // A client reads first, and leaves a slow server early. This attempt shows what the write itself does.
-            self.experiment.system_mut().sessions_mut().direct_next_operation(self.client, self.servers[0]);
-            completion = self.perform(&put)?;
+            completion = self.await_first_write(&put, begin)?;
         }
         Ok(match completion {
             Completion::Ok(_) => Ok(put.to_string()),
@@ -245,8 +257,7 @@ impl Trial<'_> {
         let put = Operation::Put { key: KEY.into(), value: VALUE.into() };
         let mut results = Vec::new();
         for server in self.servers.clone() {
-            self.experiment.system_mut().sessions_mut().direct_next_operation(self.client, server);
-            let result = match self.perform(&put)? {
+            let result = match self.perform_at(server, &put)? {
                 Completion::Ok(_) => {
                     self.writable = Some(server);
                     "succeeds"
@@ -319,10 +330,46 @@ impl Trial<'_> {
 
     fn read_missing(&mut self) -> Result<StepResult, RunError> {
         let get = Operation::Get { key: MISSING_KEY.into() };
-        Ok(match self.perform(&get)? {
-            Completion::Error(error) if error.code == ErrorCode::KEY_DOES_NOT_EXIST => Ok(get.to_string()),
-            other => Err(Problem::of_operation(&get, &other, "a missing key").about_option("missing")),
-        })
+        let completion = self.perform(&get)?;
+        if matches!(&completion, Completion::Error(error) if error.code == ErrorCode::KEY_DOES_NOT_EXIST) {
+            return Ok(Ok(get.to_string()));
+        }
+        let serving = self.servers.iter().copied().find(|server| !self.unreadable.contains(server));
+        let Some(server) = serving.filter(|_| !self.is_typed(SystemPart::Get)) else {
+            return Ok(Err(Problem::of_operation(&get, &completion, "a missing key").about_option("missing")));
+        };
+        // The last response that the client has got may be that of a server which serves no read.
+        let Completion::Error(error) = self.perform_at(server, &get)? else {
+            return Ok(Err(Problem::of_operation(&get, &completion, "a missing key").about_option("missing")));
+        };
+        let found = format!("at {server}, {}", quoted(&error.text));
+        for other in self.unreadable.clone() {
+            let existing = self.perform_at(other, &Operation::Get { key: KEY.into() })?;
+            if matches!(existing, Completion::Error(same) if same.text == error.text) {
+                let expected = format!(
+                    "a response that only a missing key gets, but {other} gives this one for a key that exists; no \
+                     pattern can tell them apart, so change the server or write an adapter"
+                );
+                return Ok(Err(Problem::new(Some(&get), found, &expected)));
+            }
+        }
+        Ok(Err(Problem::new(Some(&get), found, "a missing key").about_option("missing")))
+    }
+
+    /// Requires that the programs of the other clients work too. Each may have ports or servers of its own.
+    fn read_at_other_clients(&mut self) -> Result<StepResult, RunError> {
+        let get = Operation::Get { key: KEY.into() };
+        let others = self.other_clients();
+        for &client in &others {
+            let completion = self.perform_by(client, &get)?;
+            if !matches!(&completion, Completion::Ok(ok) if ok.value.as_ref().is_some_and(|it| it.to_string() == VALUE))
+            {
+                let problem = Problem::of_operation(&get, &completion, &format!("the value `{VALUE}`"));
+                let may_pass = completion.is_answered();
+                return Ok(Err(Problem { may_pass, found: format!("at {client}, {}", problem.found), ..problem }));
+            }
+        }
+        Ok(Ok(names(&others)))
     }
 
     fn compare_and_set(&mut self) -> Result<StepResult, RunError> {

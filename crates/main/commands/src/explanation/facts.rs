@@ -26,6 +26,8 @@ pub struct Explainer<'j> {
     pub has_other_writers: bool,
     /// Whether a checker has found the violation. It may apply a stronger promise than the servers have declared.
     pub follows_checker: bool,
+    /// Whether the servers order their writes, but allow stale reads.
+    pub has_stale_reads: bool,
     /// Whether the record names the server of an operation. A client program chooses that itself.
     pub knows_servers: bool,
     /// Whether the servers run a user's program, and none has sent a message to another server or a service.

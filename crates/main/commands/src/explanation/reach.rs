@@ -178,7 +178,8 @@ impl Explainer<'_> {
             let obstacles = topology.obstacles(client, &self.members);
             return format!("{client} could reach {}{obstacles}, and {goal} only through forwarding", listed(&reached));
         }
-        format!("no cut, death or pause kept {client} from {goal}")
+        let caveat = if self.knows_servers { "" } else { ", but its program chooses which servers it asks" };
+        format!("no cut, death or pause kept {client} from {goal}{caveat}")
     }
 
     /// Returns the only server that the client could use, if there is one.

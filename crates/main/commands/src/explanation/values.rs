@@ -179,6 +179,9 @@ impl<'j> Explainer<'j> {
             return None;
         }
         match self.needed {
+            ServersNeeded::Quorum if self.has_stale_reads => {
+                Some("`agreement ordered` allows this if the read is only stale, but not if that write is lost".to_owned())
+            }
             ServersNeeded::Quorum if sources.iter().any(|source| was_repeated(source)) => Some(
                 "consensus forbids this: the read is stale, that write is lost, or the earlier write, whose request was \
                  repeated, has taken effect twice"

@@ -163,7 +163,9 @@ impl Experiment {
             }
             let events = || problem.into_iter().flat_map(|problem| problem.wrong.iter().chain(&problem.witnesses));
             let first = events().min().copied().unwrap_or(now);
-            let last = events().max().copied().unwrap_or(now);
+            // Without a wrong response, what is wrong is the state that the servers have now.
+            let is_of_state = problem.is_none_or(|problem| problem.wrong.is_empty());
+            let last = events().max().copied().filter(|_| !is_of_state).unwrap_or(now);
             let explainer = experiment.explainer(journal, None);
             let mut lines = if is_of_check { explainer.describe_all_connections() } else { Vec::new() };
             lines.extend(explainer.describe_faults(first, last));
@@ -231,6 +233,7 @@ impl Experiment {
             now: self.system.cluster().now(),
             needed,
             follows_checker: false,
+            has_stale_reads: self.system.settings().server_program.has_stale_reads(),
             has_other_writers: self.system.has_other_writers() || has_workload,
             knows_servers: !record
                 .is_some_and(|it| self.system.has_client_console(it.client, SystemPart::of(&it.operation))),

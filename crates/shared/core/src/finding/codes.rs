@@ -636,6 +636,8 @@ codes! {
     }
 
     Warning, Other, Script {
+        /// In `checkup`, no write succeeds while one server is paused or dead.
+        NoFailover = "no-failover",
         /// An option of `run` is inside the quotes of its command.
         MisplacedOption = "misplaced-option",
         /// A crash has lost data that a server wrote and never reported to `disk`.

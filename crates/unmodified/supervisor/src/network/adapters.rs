@@ -58,6 +58,7 @@ struct Adapter {
     cursor: LineCursor,
     /// The `msg_id` of the request that it has not answered.
     open_request: Option<u64>,
+    has_replied: bool,
 }
 
 /// A request of a client, as the adapter gets it.
@@ -157,7 +158,8 @@ impl Adapters {
         servers.sort_by_key(|name| name.len());
         let init = json!({"type": "init", "msg_id": INIT_ID, "node_id": request.server, "node_ids": servers});
         stdin.write_all(request.line_with(&init).as_bytes())?;
-        let adapter = Adapter { command_id, stdin, stdout, stderr, cursor: LineCursor::default(), open_request: None };
+        let cursor = LineCursor::default();
+        let adapter = Adapter { command_id, stdin, stdout, stderr, cursor, open_request: None, has_replied: false };
         self.running.insert(request.key(), adapter);
         Ok(log)
     }
@@ -189,7 +191,9 @@ impl Adapters {
         self.read_replies();
         let key = self.running.iter().find(|(_, adapter)| adapter.command_id == command_id).map(|(key, _)| key.clone());
         let exited = key.and_then(|key| self.running.remove_entry(&key));
-        let Some(((client, _), Adapter { stderr, open_request: Some(msg_id), .. })) = exited else { return };
+        let Some(((client, _), Adapter { stderr, open_request: Some(msg_id), has_replied, .. })) = exited else {
+            return;
+        };
         // The output only explains the exit, which is reported even if it cannot be read.
         let length = stderr.metadata().map_or(0, |file| file.len());
         let tail = read_part(&stderr, length.saturating_sub(ERROR_TAIL_BYTES)..length).unwrap_or_default();
@@ -198,7 +202,8 @@ impl Adapters {
             return self
                 .give_up("could not start its adapter".to_owned(), "check `adapter=` in the `run` line".to_owned());
         }
-        let text = format!("the adapter exited with code {code}{}", last_output(&tail));
+        let when = if has_replied { "" } else { " before any reply (its first input is `init`, which has no key)" };
+        let text = format!("the adapter exited with code {code}{when}{}", last_output(&tail));
         self.reply_with_error(&client, msg_id, &text);
     }
 
@@ -243,6 +248,7 @@ impl Adapter {
             .map_err(|_| "a line that is not a JSON object with a `body`; write other output to standard error")?;
         let ReplyBody { in_reply_to, .. } =
             serde_json::from_str(body.get()).map_err(|_| "a reply without `type` or `in_reply_to` in its `body`")?;
+        self.has_replied = true;
         match self.open_request {
             _ if in_reply_to == INIT_ID => Ok(None),
             Some(msg_id) if msg_id == in_reply_to => {

@@ -148,6 +148,12 @@ impl Supervisor {
             }
             _ if transferred > 0 => Ok(transferred.cast_signed()),
             (WaitReason::Sleep | WaitReason::Linger(_) | WaitReason::Spinning { .. } | WaitReason::Stall, _) => Ok(0),
+            // Linux looks at the fds once more, and so reports one that another thread has closed.
+            (WaitReason::Event(watch), arch::SYS_poll | libc::SYS_ppoll | arch::SYS_select | libc::SYS_pselect6)
+                if watch.files.iter().any(|file| self.tasks.process_of(tid).descriptors.get(file.fd).is_none()) =>
+            {
+                return self.restart(tid);
+            }
             (WaitReason::Event(watch), libc::SYS_connect) if !watch.files.is_empty() => Err(Errno::INPROGRESS),
             (_, arch::SYS_poll | libc::SYS_ppoll | arch::SYS_epoll_wait | libc::SYS_epoll_pwait) => Ok(0),
             (_, arch::SYS_select | libc::SYS_pselect6) => time_out_select(self, tid, &syscall),

@@ -18,9 +18,9 @@ use crate::time::Nanoseconds;
 
 /// For each set of `select`: the events that it asks for, and those that count as ready.
 const SELECT_EVENTS: [(PollFlags, PollFlags); 3] = [
-    (PollFlags::IN, PollFlags::IN.union(PollFlags::HUP).union(PollFlags::ERR)),
-    (PollFlags::OUT, PollFlags::OUT.union(PollFlags::ERR)),
-    (PollFlags::PRI, PollFlags::PRI),
+    (PollFlags::IN, PollFlags::IN.union(PollFlags::HUP).union(PollFlags::ERR).union(PollFlags::NVAL)),
+    (PollFlags::OUT, PollFlags::OUT.union(PollFlags::ERR).union(PollFlags::NVAL)),
+    (PollFlags::PRI, PollFlags::PRI.union(PollFlags::NVAL)),
 ];
 
 pub fn poll(supervisor: &mut Supervisor, call: &Syscall, pollfds: Address, count: u32, timeout_ms: i32) -> Handled {
@@ -95,12 +95,18 @@ pub fn select(supervisor: &mut Supervisor, call: &Syscall, args: SelectArgs) -> 
     let mask = check_temporary_sigmask(supervisor.memory(tid), call)?;
     let sets = read_fd_sets(supervisor, tid, args)?;
     let mut interests = Vec::new();
+    let mut closed = Vec::new();
     for (fd, wanted) in sets.members() {
-        interests.push((supervisor.descriptor(tid, fd)?, wanted));
+        match supervisor.descriptor(tid, fd) {
+            Ok(file) => interests.push((file, wanted)),
+            // Linux checks the fds only before it waits. One that another thread closes meanwhile is ready.
+            Err(_) if supervisor.tasks[tid].is_retrying(call) => closed.push((fd, PollFlags::NVAL)),
+            Err(error) => return Err(error),
+        }
     }
     let select = call.registers;
     supervisor.with_events(tid, call, interests, mask, move |supervisor, interests, events| {
-        let ready = sets.ready(interests.iter().map(|(file, _)| file.fd).zip(events));
+        let ready = sets.ready(interests.iter().map(|(file, _)| file.fd).zip(events).chain(closed));
         if ready.count() > 0 || supervisor.clock.has_passed(deadline) {
             update_select_timeout(supervisor, tid, &select, deadline);
             ready.write(supervisor, tid)?;

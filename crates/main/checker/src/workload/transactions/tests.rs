@@ -24,6 +24,7 @@ pub(super) fn report_on(values: Values, level: IsolationLevel, operations: &[Cal
         consistency: ConsistencyModel::of(level),
         keys: 1,
         has_cas: true,
+        has_stale_reads: false,
         transaction_length: 1,
         writes_to_a_key: 1,
         first_number: 0,

@@ -1,11 +1,11 @@
 //! Measures how long servers take to start and to fail over, so that scenarios can allow for a slow system.
 
-use splitbrain_core::base::Span;
+use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::Operation;
-use splitbrain_core::wire::Completion;
+use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_orchestrator::RunError;
-use splitbrain_system::PollPauses;
+use splitbrain_system::{PollPauses, names};
 
 use crate::commands::checkup::{KEY, Trial, VALUE};
 use crate::commands::leaders::detect_leader;
@@ -15,6 +15,7 @@ use crate::execution::wait;
 const ELECTION_LIMIT: Span = Span::seconds(60);
 /// The pauses between questions for the leader are a fraction of the time so far, which bounds the error of the result.
 const ELECTION_POLL_DIVISOR: u64 = 8;
+const START_POLL_DIVISOR: u64 = 4;
 const MIN_ELECTION_POLL: Span = Span::milliseconds(200);
 /// Scenarios get this multiple of the measured time, because the next election may need a second round.
 const MARGIN: u64 = 2;
@@ -34,7 +35,9 @@ impl Trial<'_> {
     /// Measures how long the servers take to replace their dead leader. Returns a remark on that.
     pub(super) fn measure_election(&mut self) -> Result<String, RunError> {
         let Some(time) = self.await_leader()? else {
-            return Ok(format!("; no other server led within {ELECTION_LIMIT}"));
+            let message = format!("no other server led within {ELECTION_LIMIT} after the death of the leader");
+            self.experiment.report(Finding::new(Code::NoFailover, message))?;
+            return Ok(String::new());
         };
         self.note_recovery(time);
         Ok(format!("; another server led within {time}"))
@@ -45,6 +48,7 @@ impl Trial<'_> {
     pub(super) fn measure_with_pauses(&mut self) -> Result<String, RunError> {
         let put = Operation::Put { key: KEY.into(), value: VALUE.into() };
         let mut longest = None;
+        let mut indispensable = Vec::new();
         for (index, server) in self.servers.clone().into_iter().enumerate() {
             if !self.experiment.cluster().is_running(server) {
                 break;
@@ -55,6 +59,9 @@ impl Trial<'_> {
             self.experiment.cluster_mut().pause(server, line)?;
             let time = self.await_write(&put)?;
             longest = longest.max(time);
+            if time.is_none() {
+                indispensable.push(server);
+            }
             if self.experiment.cluster().is_paused(server) {
                 self.experiment.cluster_mut().resume(server)?;
             }
@@ -64,15 +71,59 @@ impl Trial<'_> {
                 break;
             }
         }
-        let Some(time) = longest else {
-            return Ok(format!("; no write succeeded within {ELECTION_LIMIT} while a server was paused"));
+        if let Some(time) = longest {
+            self.note_recovery(time);
+        }
+        if !indispensable.is_empty() {
+            self.report_indispensable(&indispensable)?;
+            return Ok(String::new());
+        }
+        let remark = |time| format!("; with a server paused, a write succeeded within {}", in_tenths(time));
+        Ok(longest.map(remark).unwrap_or_default())
+    }
+
+    fn report_indispensable(&mut self, servers: &[NodeName]) -> Result<(), RunError> {
+        let other_cause = if self.has_client_program() {
+            ", unless the client's program uses only one server: then omit `client=`, and run that program beside each \
+             server, as the tutorial shows for consoles"
+        } else {
+            ""
         };
-        self.note_recovery(time);
-        Ok(format!("; with a server paused, a write succeeded within {}", in_tenths(time)))
+        let message = format!(
+            "no write succeeded within {ELECTION_LIMIT} while one server was paused ({}); scenarios will report that as \
+             a bug of the servers{other_cause}",
+            names(servers)
+        );
+        self.experiment.report(Finding::new(Code::NoFailover, message))
+    }
+
+    /// Repeats the first write of a cluster that may still be starting. Returns the result that says the most.
+    ///
+    /// A client would read first, and leave a slow server early. These attempts show what the write itself does. They
+    /// are few, because each may start a program that fails at once.
+    pub(super) fn await_first_write(&mut self, put: &Operation, begin: Time) -> Result<Completion, RunError> {
+        loop {
+            let mut errors = Vec::new();
+            for server in self.servers.clone() {
+                match self.perform_at(server, put)? {
+                    Completion::Error(error) => errors.push(error),
+                    success @ Completion::Ok(_) => {
+                        self.note_late_start(self.experiment.cluster().now() - begin);
+                        return Ok(success);
+                    }
+                }
+            }
+            let waited = self.experiment.cluster().now() - begin;
+            if waited >= ELECTION_LIMIT || !self.experiment.judge().failures().is_empty() {
+                errors.sort_by_key(|error| error.code == ErrorCode::TEMPORARILY_UNAVAILABLE);
+                return Ok(Completion::Error(errors.remove(0)));
+            }
+            wait(self.experiment, Span(waited.0 / START_POLL_DIVISOR).max(MIN_ELECTION_POLL))?;
+        }
     }
 
     /// Repeats a write. Returns how long it has taken until one succeeds, if one does.
-    pub(super) fn await_write(&mut self, put: &Operation) -> Result<Option<Span>, RunError> {
+    fn await_write(&mut self, put: &Operation) -> Result<Option<Span>, RunError> {
         let begin = self.experiment.cluster().now();
         let deadline = begin + ELECTION_LIMIT;
         let mut pauses = PollPauses::default();
