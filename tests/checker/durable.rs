@@ -41,7 +41,7 @@ fn writes_that_lying_disks_lose_are_listed() {
 fn the_reads_wait_for_the_end_of_the_script() {
     let start = "protocol raft\ncluster servers=3\nwait 1s\nworkload durable rate=20 time=1s\nwait 500ms\n";
     assert_verdict(&format!("{start}crash all\nwait 30s\nrestart all\n"), 0, "durable: valid");
-    assert_verdict(&format!("{start}crash all\nwait 30s\n"), 5, "no server was running at the end");
+    assert_verdict(&format!("{start}crash all\nwait 30s\n"), 5, "no server could be asked at the end");
     assert_verdict(&format!("{start}crash s1\n"), 0, "durable: valid");
     assert_verdict(&format!("{start}crash s1\ncrash s2\n"), 5, "could not be read back");
 }

@@ -178,7 +178,8 @@ fn the_manual_names_every_fault_and_every_check_of_verify() {
     assert_eq!(names.filter(|name| !manual.contains(name)).collect::<Vec<_>>(), [""; 0]);
     let table = read_page("docs/writing/checks.md").split("| `verify` |").nth(1).unwrap().split("\n\n").next().unwrap();
     let checks: BTreeSet<_> = table.lines().filter_map(|row| row.strip_prefix("| `")?.split('`').next()).collect();
-    assert_eq!(checks, ScheduleCheck::ALL.iter().map(|check| check.name()).chain(["all"]).collect());
+    // Only a program can declare `agreement ordered`.
+    assert_eq!(checks, ScheduleCheck::ALL.iter().map(|check| check.name()).chain(["ordered", "all"]).collect());
 }
 
 #[test]

@@ -180,7 +180,7 @@ class Node:
     def digest(self) -> str:
         if self.has("constant-digest"):
             return "0" * 32
-        text = repr(sorted(self.values().items()))
+        text = repr(sorted(self.values().items(), key=str))
         return f"{fingerprint(text):032x}"
 
     def end_step(self, step: int) -> None:

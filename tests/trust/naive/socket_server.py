@@ -99,7 +99,7 @@ class Host:
             return useless
         if part == "chain":
             return {"type": "inspect_ok", "chain": self.server.chain_as_texts()}
-        return {"type": "inspect_ok", "store": sorted(self.server.values().items())}
+        return {"type": "inspect_ok", "store": sorted(self.server.values().items(), key=str)}
 
     def on_timer(self, name: str) -> None:
         if name in self.requests:

@@ -16,6 +16,7 @@ while read -r command key value; do
     drops.*.3) continue ;;
     hangs.*.3) echo waiting; sleep 100000 ;;
     forgets.put.*) test ! -f "store/$key" || { echo stored; continue; } ;;
+    c2.*) continue ;;
     connects.*) test "$connected" || exit 1 ;;
   esac
   case $command in
@@ -56,7 +57,7 @@ fn a_workload_finds_a_lost_write_at_either_kind_of_console() {
 fn a_slow_console_gets_one_line_at_a_time_and_passes_a_probe() {
     for workload in ["lin-kv", "durable"] {
         let lines = format!("cluster servers=2\nworkload {workload} time=1ms\nload 100\nwait 1s\nload\nprobe each=all");
-        assert_says(&run_with(AT_CLIENTS, "slow", "", &lines), 0, "availability         1\n");
+        assert_says(&run_with(AT_CLIENTS, "slow", "", &lines), 0, "info                 0\n");
     }
 }
 
@@ -94,4 +95,12 @@ fn call_reaches_the_console_of_a_server_but_not_that_of_a_client() {
     let printed = "{\"type\":\"write_ok\"}\n{\"type\":\"read_ok\",\"value\":2}\n{\"code\":10,";
     assert_says(&run_with(AT_SERVERS, "correct", "", lines), 0, printed);
     assert_says(&run_with(AT_CLIENTS, "correct", "", lines), 2, "`call` cannot reach these servers");
+}
+
+#[needs(ptrace)]
+#[test]
+fn checkup_tries_the_program_of_each_client() {
+    let output = run_with(AT_CLIENTS, "{name}", "", "cluster servers=2 clients=2\ncheckup");
+    assert_says(&output, 1, "`other clients` does not work");
+    assert_says(&output, 1, "at c2, c2 printed no line");
 }

@@ -44,7 +44,9 @@ fn project_with(system: &str) -> Project {
 #[test]
 fn a_scenario_gets_the_measured_time_in_every_selection() {
     assert_says(&master(&project_with(SYSTEM), "scripts/death.txt"), 1, "expected `put c1 x 1` to succeed");
-    assert_says(&master(&project_with(SYSTEM), "test"), 0, "2 passed");
+    let all = master(&project_with(SYSTEM), "test");
+    assert_says(&all, 0, "2 passed");
+    assert_says(&all, 0, "note: scenarios ran with failover=");
     assert_says(&master(&project_with(SYSTEM), "test scripts/death.txt"), 0, "1 passed");
 }
 
@@ -98,4 +100,26 @@ for line in sys.stdin:
     let project = project_with(system);
     project.write("a.py", adapter);
     assert_says(&master(&project, "doctor --system my-store.txt"), 1, "because workloads use numbers");
+}
+
+#[needs(ptrace)]
+#[test]
+fn doctor_warns_if_one_server_is_indispensable() {
+    let project = project_with(SYSTEM);
+    project.write("kv.sh", CLIENT.replace("-gt 7", "-gt 700"));
+    assert_says(&master(&project, "doctor --system my-store.txt"), 0, "within 60s while s1 was paused");
+}
+
+#[needs(ptrace)]
+#[test]
+fn doctor_suggests_no_pattern_for_a_missing_key_that_looks_like_a_refusal() {
+    let project = project_with(SYSTEM);
+    project.write(
+        "kv.sh",
+        CLIENT.replace(
+            r#"get) test ! -f "store/key$3" ||"#,
+            r#"get) test -f "store/key$3" || { echo "not the leader" >&2; exit 1; };"#,
+        ),
+    );
+    assert_says(&master(&project, "doctor --system my-store.txt"), 1, "s2 gives this one for a key that exists");
 }

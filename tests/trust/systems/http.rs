@@ -65,10 +65,14 @@ fn doctor_tries_each_part_and_counts_scenarios() {
 fn doctor_names_the_first_wrong_line() {
     for (right, wrong, parts) in [
         ("field=data.value", "field=value", ["`read` does not work", "has no field `value`: {"]),
-        (" field=data.value", "", ["expected: the value `4711`", "look at:  `read=` in the line `run`"]),
+        (
+            " field=data.value",
+            "",
+            ["expected: the value `4711`", "look at:  my-store.txt:1, `read=` in the line `run`"],
+        ),
         ("field=store", "field=stores", ["`store` does not work", "GET http://{name}:8080/state field=stores"]),
         ("field=chain", "field=leads", ["`chain` does not work", "at s1, `true`, as before the write"]),
-        ("ok=true", "ok=yes", ["`leader` does not work", "look at:  the line `role`"]),
+        ("ok=true", "ok=yes", ["`leader` does not work", ", the line `role`"]),
         ("8080/init", "8080/start", ["the `setup` command", "HTTP status 503: \"not initialized\""]),
     ] {
         let output = master(&project_with(&SYSTEM.replace(right, wrong)), "doctor --system my-store.txt");

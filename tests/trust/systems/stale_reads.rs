@@ -57,3 +57,32 @@ fn a_workload_and_its_saved_history_allow_stale_reads_but_no_lost_write() {
     assert_says(&master(&project, "--out run s.txt"), 0, "register: valid");
     assert_says(&master(&project, "check run/history.jsonl"), 0, "");
 }
+
+#[needs(ptrace)]
+#[test]
+fn a_stale_value_does_not_satisfy_an_expectation() {
+    let writes = "cluster servers=1 clients=1\nmust put c1 x 1\nexpect get c1 x == 1\nmust put c1 x 2\n";
+    for claim in ["expect get c1 x != 2", "expect get c1 x == 1", "expect not get c1 x == 2"] {
+        assert_says(&run(&project_with("ordered", "none"), &format!("{writes}{claim}")), 1, "the value `2`");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_server_that_is_cut_off_need_not_become_current() {
+    let script = "cluster servers=2\nisolate s2\nworkload register rate=5 time=1s\n";
+    let project = project_with("ordered", "none");
+    project.write("kv.sh", CLIENT.replace("sleep 2", "sleep 1000"));
+    assert_says(&run(&project, script), 5, "no server could be asked at the end");
+    assert_says(&run(&project, &format!("{script}heal\n")), 1, "register: not valid");
+}
+
+#[needs(ptrace)]
+#[test]
+fn the_saved_history_of_a_script_can_be_checked_for_the_promise() {
+    let project = project_with("ordered", "none");
+    project.write("s.txt", OPERATIONS);
+    assert_says(&master(&project, "--out run s.txt"), 0, "x:1");
+    assert_says(&master(&project, "check --consistency ordered run/history.jsonl"), 0, "holds");
+    assert_says(&master(&project, "check run/history.jsonl"), 1, "violated");
+}

@@ -95,9 +95,6 @@ impl CaseRunner<'_> {
                 CaseOutcome { differences, ..self.without_run(case, CaseStatus::Environment) }
             }
         };
-        if let Some(measured) = case.measured.as_ref().filter(|_| outcome.status.is_failure()) {
-            runs.notices.push(format!("it ran with {measured}, as its prerequisite has measured"));
-        }
         let notice = if runs.notices.is_empty() { None } else { Some(runs.notices.join("; ")) };
         CaseOutcome { wall: runs.wall, notice, ..outcome }
     }

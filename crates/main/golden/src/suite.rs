@@ -110,6 +110,15 @@ impl Summary {
         for (check, reason) in outcome.run.iter().flat_map(|run| &run.skip_reasons) {
             self.skipped_checks.entry(check.clone()).or_insert_with(|| (outcome.case.shown(), reason.clone()));
         }
+        if let Some(measured) = &outcome.case.measured {
+            let note = format!(
+                "scenarios ran with {measured}, as their prerequisite has measured; to require a shorter time, \
+                 give the system file a line such as `param failover = 4s`"
+            );
+            if !self.notes.contains(&note) {
+                self.notes.push(note);
+            }
+        }
         self.extra_seeds += outcome.extra_seeds;
         self.without_transcript += usize::from(outcome.passed_without_transcript());
     }

@@ -16,7 +16,7 @@ use splitbrain_core::base::input_text::typed;
 
 use crate::may::name_without_may;
 use crate::notation::{CONSOLE, ROLE, RUN};
-use crate::parser::remark;
+use crate::remarks::remark;
 use crate::source_line::{LineOrigin, MappedLine, SourceLine};
 use crate::words::{SPACES, SeparateParenthesis, Word, Words};
 

@@ -35,13 +35,12 @@ use crate::parser::console::NOWHERE;
 use crate::parser::order::{OuterCommand, PlacedCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
 use crate::parser::skipped_checks::warn_of_skipped_checks;
-use crate::quoting::begins_comment;
 use crate::reference::SourceSpan;
-use crate::remarks::{LineRemarks, Remarks};
+use crate::remarks::{LineRemarks, Remarks, comment_text, is_control_except_tab, remark};
 use crate::source::{FIRST_LINE, OriginalLines, Source};
 use crate::source_line::{LineOrigin, SourceLine};
 use crate::table::{FoundCommand, ParsedCommand, Script, Statement, Table};
-use crate::words::{SPACES, TypedCommand, Words, command_name};
+use crate::words::{TypedCommand, Words, command_name};
 use crate::{expansion, yaml};
 
 pub(super) use optional::misplaced_may;
@@ -480,27 +479,8 @@ impl<A> LineParser<A> {
     }
 }
 
-/// Returns the comment of a line without a command, without its mark, or `Some(None)` for a blank line. `None` if the
-/// line may have a command.
-pub(super) fn remark(line: &str) -> Option<Option<&str>> {
-    let text = line.trim_matches(SPACES);
-    if text.is_empty() {
-        return Some(None);
-    }
-    // An invalid comment is left to the parser, which reports it.
-    if !begins_comment(text) || text.contains(is_control_except_tab) || text.len() > limits::SCRIPT_LINE_BYTES {
-        return None;
-    }
-    Some(Some(comment_text(text)))
-}
-
 fn without_control_characters(text: &str) -> String {
     text.chars().filter(|c| !is_control_except_tab(*c)).collect()
-}
-
-/// Returns a comment without its mark.
-pub(super) fn comment_text(comment: &str) -> &str {
-    comment.strip_prefix('#').or_else(|| comment.strip_prefix("//")).unwrap_or(comment).trim_end()
 }
 
 /// Returns a line after the end of a script as a comment without its mark.
@@ -542,9 +522,4 @@ pub(super) fn is_readable(line: SourceLine<'_>, diagnostics: &mut Diagnostics) -
         Diagnostic::new(format!("the line contains {name}"), line.place(at..at + c.len_utf8())).label(code).help(help)
     });
     false
-}
-
-/// Returns whether a character is a control character other than a tab.
-fn is_control_except_tab(c: char) -> bool {
-    c.is_control() && c != '\t'
 }

@@ -1,5 +1,10 @@
 //! Keeps the comments and blank lines of a script, so that the formatter can write them again.
 
+use splitbrain_core::base::limits;
+
+use crate::quoting::begins_comment;
+use crate::words::SPACES;
+
 /// A comment without its mark but with the spaces after that, or `None` for a blank line.
 pub(super) type Remark = Option<Box<str>>;
 
@@ -84,4 +89,28 @@ fn slot_after(command: usize) -> usize {
 /// Returns a comment with the mark that both notations have.
 fn marked(comment: &str) -> String {
     format!("#{comment}")
+}
+
+/// Returns the comment of a line without a command, without its mark, or `Some(None)` for a blank line. `None` if the
+/// line may have a command.
+pub(super) fn remark(line: &str) -> Option<Option<&str>> {
+    let text = line.trim_matches(SPACES);
+    if text.is_empty() {
+        return Some(None);
+    }
+    // An invalid comment is left to the parser, which reports it.
+    if !begins_comment(text) || text.contains(is_control_except_tab) || text.len() > limits::SCRIPT_LINE_BYTES {
+        return None;
+    }
+    Some(Some(comment_text(text)))
+}
+
+/// Returns a comment without its mark.
+pub(super) fn comment_text(comment: &str) -> &str {
+    comment.strip_prefix('#').or_else(|| comment.strip_prefix("//")).unwrap_or(comment).trim_end()
+}
+
+/// Returns whether a character is a control character other than a tab.
+pub(super) fn is_control_except_tab(c: char) -> bool {
+    c.is_control() && c != '\t'
 }

@@ -7,8 +7,10 @@ use std::cell::{Ref, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
+use splitbrain_checker::consistency::may_be_current;
 use splitbrain_checker::history::{Call, CallLog, History, Request, on_keys};
 use splitbrain_core::base::{NodeName, SystemError, Time, counted};
+use splitbrain_core::store::Value;
 use splitbrain_core::trace::{
     Event, EventHeader, Interest, Measure, MessageEvent, NodeEvent, Observer, Problem, is_heartbeat,
 };
@@ -98,6 +100,11 @@ impl Evidence {
     /// Returns the position of the last entry in the history.
     pub fn position(&self) -> u64 {
         self.log.borrow().last
+    }
+
+    /// Returns whether a key may hold this value now, or has been overwritten for certain.
+    pub fn may_be_current(&self, key: &Value, found: Option<&Value>) -> bool {
+        may_be_current(self.log.borrow().calls.iter().rev(), key, found)
     }
 
     /// Returns the operations of clients that the script has joined.

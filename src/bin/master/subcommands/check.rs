@@ -225,7 +225,8 @@ fn check_parts(
     let directory = path.parent().filter(|directory| history.is_own && directory.join(TRACE).is_file());
     let shown_by = directory.map(|directory| ShellCommand::new("master show").path(directory));
     let model = named(&ModelName::ALL, arguments.model.as_deref());
-    let guarantee = guarantee.unwrap_or_default();
+    let has_stale_reads = history.workloads.iter().any(|workload| workload.has_stale_reads);
+    let guarantee = guarantee.unwrap_or(if has_stale_reads { Guarantee::Ordered } else { Guarantee::Linearizable });
     let question = Question { model, guarantee, initial, shown_by: shown_by.as_ref(), with_order: arguments.order };
     parts.push(judge(calls, &question, &Budget::until(is_over)).map_err(|error| error.to_string())?);
     Ok(parts)

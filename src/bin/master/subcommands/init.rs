@@ -30,7 +30,7 @@ const COMMANDS: &str = "  master test                   # run the tests
   master fmt --check scripts    # check the layout of the scripts
 ";
 
-const SUITE_COMMANDS: &str = "  master test                          # see the scenarios pass on the built-in servers
+const SUITE_COMMANDS: &str = "  master test --system built-in        # see the scenarios pass on the built-in servers
   $EDITOR my-store.txt                 # describe your store
   master doctor --system my-store.txt  # try each part of it once
   master test                          # run the scenarios on it

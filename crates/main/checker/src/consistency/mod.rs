@@ -29,7 +29,7 @@ mod wrong_answer;
 pub use key::Budget;
 pub use operation::ModelName;
 pub use sessions::{has_only_justified_refusals, judge_sessions};
-pub use stale_reads::{ORDERED, without_stale_reads};
+pub use stale_reads::{ORDERED, may_be_current, without_stale_reads};
 pub use verdict::{
     Explanation, Guarantee, HistoryVerdict, Question, explanation, impossible_answer, judge, verdict_word,
 };

@@ -4,8 +4,11 @@
 //! read ended, or none. So a read proves only that a write of its value had taken effect by then.
 //!
 //! Deliberately missing: session guarantees. A client may see a key go back, as when its reads reach different replicas.
+//! And a read whose value several operations have tried to write is not held against any of them.
 
 use std::collections::BTreeMap;
+
+use splitbrain_core::store::Value;
 
 use crate::history::{Answer, Call, CallOutcome};
 
@@ -42,6 +45,24 @@ pub fn without_stale_reads(calls: &[Call]) -> Vec<Call> {
         }
     }
     kept.into_iter().flatten().collect()
+}
+
+/// Returns whether a key may hold `found` after these calls, the newest first. It may not if an acknowledged write has
+/// replaced every write of that value.
+pub fn may_be_current<'c>(newest_first: impl Iterator<Item = &'c Call>, key: &Value, found: Option<&Value>) -> bool {
+    let mut replaced_at = None;
+    let mut was_written = found.is_none();
+    for call in newest_first.filter_map(Call::on_key).filter(|call| call.operation().key() == key) {
+        let Some(value) = call.written().filter(|_| !matches!(call.outcome, CallOutcome::Refused(_))) else { continue };
+        if Some(value) == found {
+            if call.succeeded().zip(replaced_at).is_none_or(|(ended, replaced_at)| ended > replaced_at) {
+                return true;
+            }
+            was_written = true;
+        }
+        replaced_at = replaced_at.or(call.succeeded().map(|_| call.begun));
+    }
+    !was_written || replaced_at.is_none()
 }
 
 #[cfg(test)]

@@ -10,7 +10,9 @@ use crate::consistency::operation::{
     resolve_nil_reads,
 };
 use crate::consistency::sequential;
+use crate::consistency::stale_reads::{ORDERED, without_stale_reads};
 use crate::consistency::wrong_answer::{MAX_SHOWN, WrongAnswer, describe_briefly, events_of};
+use crate::history::on_keys;
 use crate::history::{Call, HistoryError};
 
 /// The result of checking a history.
@@ -54,13 +56,16 @@ pub enum Guarantee {
     /// Each operation takes effect at one instant between its invocation and its end.
     #[default]
     Linearizable,
+    /// Writes are linearizable, and reads may be stale.
+    Ordered,
     /// All operations take effect in one order, which keeps that of each process.
     Sequential,
 }
 
 impl Guarantee {
     /// All guarantees, by their names on the command line.
-    pub const ALL: [(&str, Self); 2] = [("linearizable", Self::Linearizable), ("sequential", Self::Sequential)];
+    pub const ALL: [(&str, Self); 3] =
+        [("linearizable", Self::Linearizable), (ORDERED, Self::Ordered), ("sequential", Self::Sequential)];
 }
 
 /// Returns a verdict in the words of the output: `holds`, `violated`, `undecided` or `not judged`.
@@ -79,6 +84,9 @@ pub fn verdict_word(verdict: Verdict) -> &'static str {
 /// # Errors
 /// A call is not a supported operation, or the model has no such initial state.
 pub fn judge(calls: &[Call], question: &Question<'_>, budget: &Budget<'_>) -> Result<HistoryVerdict, HistoryError> {
+    if question.guarantee == Guarantee::Ordered {
+        return judge_ordered(calls, question, budget);
+    }
     let model = question.model.unwrap_or_else(|| ModelName::of(calls));
     let mut operations = operations_of(calls, model)?;
     // Any history of operations that all timed out has an order: the empty one.
@@ -95,6 +103,20 @@ pub fn judge(calls: &[Call], question: &Question<'_>, budget: &Budget<'_>) -> Re
         return Ok(nothing_to_check());
     }
     Ok(result)
+}
+
+fn judge_ordered(calls: &[Call], question: &Question<'_>, budget: &Budget<'_>) -> Result<HistoryVerdict, HistoryError> {
+    let operations = on_keys(calls);
+    if operations.len() < calls.len() {
+        let text = format!("`{ORDERED}` applies only to `read`, `write` and `cas` with a key");
+        return Ok(HistoryVerdict::new(Verdict::Mistake, text));
+    }
+    let question = Question { guarantee: Guarantee::Linearizable, ..*question };
+    let mut judged = judge(&without_stale_reads(&operations), &question, budget)?;
+    if judged.verdict == Verdict::Failed {
+        judged.text += "\nreads that may be stale are left out; a write counts as done once one has returned its value";
+    }
+    Ok(judged)
 }
 
 /// Prepends the operations that give each key its initial state: `initial`, or else `nil` if that is used as a value.
@@ -138,7 +160,9 @@ fn check_operations(
         return HistoryVerdict::new(Verdict::Mistake, text);
     }
     let Evidence { order, violated, undecided } = match question.guarantee {
-        Guarantee::Linearizable => check_linearizable(operations, model, question.shown_by, budget),
+        Guarantee::Linearizable | Guarantee::Ordered => {
+            check_linearizable(operations, model, question.shown_by, budget)
+        }
         Guarantee::Sequential => check_sequential(operations, model, budget),
     };
     let mut lines = vec![headline(operations, &violated)];

@@ -244,7 +244,7 @@ fn unread_keys(keys: &[u64], operations: &[Call]) -> Option<String> {
 pub(super) fn why_unread(key: u64, operations: &[Call]) -> String {
     match operations.iter().rfind(|call| call.is_last && key_of(call) == key) {
         None if operations.iter().any(|call| call.is_last) => format!("servers stopped responding before key {key}"),
-        None => "no server was running at the end; restart the servers before the workload is checked".to_owned(),
+        None => "no server could be asked at the end; restart the servers and heal their links first".to_owned(),
         Some(read @ Call { outcome: CallOutcome::Refused(code), .. }) => {
             format!("{} rejected the last read of key {key} with error {} ({})", read.asked(), code.0, code.name())
         }

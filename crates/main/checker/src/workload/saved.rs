@@ -25,7 +25,7 @@ pub struct SavedWorkload {
     /// The isolation level that its transactions were promised, if the history names it.
     consistency: Option<ConsistencyModel>,
     /// Whether its reads of keys were allowed to be stale.
-    has_stale_reads: bool,
+    pub has_stale_reads: bool,
     operations: Vec<Call>,
     /// The requests outside the workload that servers got before its end.
     others: Vec<Call>,

@@ -316,7 +316,8 @@ impl Trial<'_> {
             let needs_all = trial.experiment.consistency() == Consistency::Eventual;
             Ok(match first_error {
                 Some((server, error)) if serving.is_empty() || needs_all => {
-                    Err(Problem::new(Some(&get), format!("at {server}, {error}"), &expected))
+                    let may_pass = error.code == ErrorCode::TEMPORARILY_UNAVAILABLE;
+                    Err(Problem { may_pass, ..Problem::new(Some(&get), format!("at {server}, {error}"), &expected) })
                 }
                 Some((server, error)) if error.code == ErrorCode::TEMPORARILY_UNAVAILABLE => {
                     Ok(format!("at {}; not at {server}: {}", names(&serving), quoted(&error.text)))

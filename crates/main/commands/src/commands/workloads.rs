@@ -141,7 +141,7 @@ impl Command for BeginWorkload {
         // Only one workload runs at a time.
         finish_workload(experiment)?;
         let targets = resolve_option(experiment, statement, self.servers.as_deref())?;
-        start_client_programs(experiment)?;
+        start_client_programs(experiment, targets.as_deref())?;
         let needs = self.facts().needs;
         let route = WorkloadRoute::new(experiment, needs, targets);
         if let Some(server) = route.unreachable_target() {

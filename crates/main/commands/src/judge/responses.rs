@@ -3,9 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
-use splitbrain_checker::consistency::{
-    Budget, HistoryVerdict, ORDERED, Question, judge, judge_sessions, without_stale_reads,
-};
+use splitbrain_checker::consistency::{Budget, Guarantee, HistoryVerdict, ORDERED, Question, judge, judge_sessions};
 use splitbrain_checker::history::Call;
 use splitbrain_core::base::Verdict;
 use splitbrain_core::store::Operation;
@@ -64,6 +62,15 @@ impl ResponseCheck {
         }
     }
 
+    /// Returns what a search for an order of the operations must find. Sessions need no such search.
+    pub const fn guarantee(self) -> Guarantee {
+        match self {
+            Self::Linearizable | Self::Sessions => Guarantee::Linearizable,
+            Self::Ordered => Guarantee::Ordered,
+            Self::Sequential => Guarantee::Sequential,
+        }
+    }
+
     /// Returns the forbidden responses, if there are any. A violation that takes long to find is not found.
     /// `has_other_writers` says whether the history may lack writes.
     pub fn find_violation(self, calls: &[Call], has_other_writers: bool) -> Option<HistoryVerdict> {
@@ -73,11 +80,8 @@ impl ResponseCheck {
         }
         let mut keys = by_key(calls);
         keys.retain(|calls| !has_foreign_value(calls, has_other_writers));
-        if self == Self::Ordered {
-            keys = keys.iter().map(|calls| without_stale_reads(calls)).collect();
-        }
         // Each key has a budget of its own, so that a hard one hides no other.
-        keys.iter().map(|calls| judge_within_budget(calls)).find(is_violation)
+        keys.iter().map(|calls| judge_within_budget(calls, self.guarantee())).find(is_violation)
     }
 }
 
@@ -129,12 +133,13 @@ fn has_foreign_value(calls: &[Call], has_other_writers: bool) -> bool {
     })
 }
 
-fn judge_within_budget(calls: &[Call]) -> HistoryVerdict {
+fn judge_within_budget(calls: &[Call], guarantee: Guarantee) -> HistoryVerdict {
     let budget_checks = Cell::new(0);
     let is_over = || {
         budget_checks.set(budget_checks.get() + 1);
         budget_checks.get() > MAX_BUDGET_CHECKS
     };
-    let judged = judge(calls, &Question::default(), &Budget { bytes: BYTES, is_over: &is_over });
+    let judged =
+        judge(calls, &Question { guarantee, ..Question::default() }, &Budget { bytes: BYTES, is_over: &is_over });
     judged.expect("all of these are operations on keys")
 }

@@ -25,7 +25,7 @@ pub struct Endpoints {
     /// The messages that callers have received, with their senders, until they are taken. No inbox is empty.
     inboxes: BTreeMap<NodeName, Vec<(NodeName, Json)>>,
     /// The requests of callers that have reached a console, until they are taken.
-    console_requests: Vec<ConsoleRequest>,
+    console_requests: Vec<RequestAtConsole>,
     services: BTreeMap<NodeName, Service>,
     /// The services that the script does not allow.
     pub forbidden_services: BTreeSet<NodeName>,
@@ -36,7 +36,7 @@ pub struct Endpoints {
 }
 
 /// A request of a caller, which has reached a node whose program takes it only as a typed line.
-pub struct ConsoleRequest {
+pub struct RequestAtConsole {
     /// The sender.
     pub caller: NodeName,
     /// The server or client with the console.
@@ -104,7 +104,7 @@ impl SimulatedCluster {
     }
 
     /// Returns the requests that have reached consoles since the last call. [`SimulatedCluster::call`] answers them.
-    pub fn take_console_requests(&mut self) -> Vec<ConsoleRequest> {
+    pub fn take_console_requests(&mut self) -> Vec<RequestAtConsole> {
         std::mem::take(&mut self.endpoints.console_requests)
     }
 
@@ -116,7 +116,7 @@ impl SimulatedCluster {
     pub(super) fn arrive_at_console(&mut self, message: MessageName<'_>, payload: &Payload) -> Result<(), RunError> {
         let text = self.record_outside(message, payload, MessageEnd::Arrival, None)?;
         let body = serde_json::from_slice(&text).expect("a caller sends JSON");
-        self.endpoints.console_requests.push(ConsoleRequest { caller: message.from, node: message.to, body });
+        self.endpoints.console_requests.push(RequestAtConsole { caller: message.from, node: message.to, body });
         Ok(())
     }
 

@@ -90,7 +90,7 @@ pub use assertions::{Assertions, KnownAssertion};
 pub use call_traps::{CallParty, CallTrap, Interceptor, PacketAction, SeenCall};
 pub use conduct::{Conduct, MessageStorm};
 pub use consoles::ConsoleWait;
-pub use endpoints::ConsoleRequest;
+pub use endpoints::RequestAtConsole;
 pub use lifecycle::StartConfig;
 pub use links::LinkState;
 pub use node::{DiskExit, NodeExit};

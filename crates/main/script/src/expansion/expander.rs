@@ -23,9 +23,9 @@ use crate::expansion::template::{ItemKind, Template, TemplateItem, has_directive
 use crate::may::MAY;
 use crate::nearest::nearest;
 use crate::notation::{Notation, RUN};
-use crate::parser::{LineParser, comment_text};
+use crate::parser::LineParser;
 use crate::reference::SourceSpan;
-use crate::remarks::LineRemarks;
+use crate::remarks::{LineRemarks, comment_text};
 use crate::source::{FIRST_LINE, Source};
 use crate::source_line::{LineOrigin, MappedLine, SourceLine, replaced};
 use crate::table::{Statement, Table};

@@ -18,7 +18,8 @@ use std::fs;
 use crate::assignment::Assignment;
 use crate::expansion::{self, ReplacedFile, has_directives, matrix};
 use crate::notation::Notation;
-use crate::parser::{parse, remark};
+use crate::parser::parse;
+use crate::remarks::remark;
 use crate::source::Source;
 use crate::table::{Statement, Table};
 

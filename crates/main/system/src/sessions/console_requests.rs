@@ -9,7 +9,7 @@ use serde_json::{Value as Json, json};
 use splitbrain_core::base::{Incarnation, NodeName, Time};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::{Completion, ErrorCode, Request};
-use splitbrain_orchestrator::{ConsoleRequest, PartSource, RunError, SystemPart};
+use splitbrain_orchestrator::{PartSource, RequestAtConsole, RunError, SystemPart};
 
 use crate::sessions::outcomes::AttemptEnd;
 use crate::system::System;
@@ -72,7 +72,13 @@ impl System {
         self.sessions.dialogs.describe_open(open.node, open.typed?.number)
     }
 
-    fn open_request(&mut self, ConsoleRequest { caller, node, body }: ConsoleRequest) -> Result<(), RunError> {
+    /// Returns the kind of the operation that a caller waits for at a console.
+    pub fn part_of_open_request(&self, caller: NodeName) -> Option<SystemPart> {
+        let open = self.sessions.console_requests.iter().find(|open| open.caller == caller)?;
+        Some(SystemPart::of(&open.request.operation()))
+    }
+
+    fn open_request(&mut self, RequestAtConsole { caller, node, body }: RequestAtConsole) -> Result<(), RunError> {
         // The caller has given up its earlier request.
         self.sessions.console_requests.retain(|open| open.caller != caller);
         let kind = body["type"].as_str().unwrap_or_default();
@@ -123,7 +129,8 @@ fn body_of(end: AttemptEnd, operation: &Operation) -> Json {
         (AttemptEnd::Answered(Completion::Ok(ok)), Operation::Get { .. }) => {
             // A workload writes integers, which a console prints as text.
             let text = ok.value.map(|value| value.to_string()).unwrap_or_default();
-            let value = text.trim().parse::<i64>().map_or_else(|_| Json::from(text.as_str()), Json::from);
+            let number = text.trim().parse::<i64>().ok().filter(|number| number.to_string() == text.trim());
+            let value = number.map_or_else(|| Json::from(text.as_str()), Json::from);
             json!({"type": "read_ok", "value": value})
         }
         (AttemptEnd::Answered(Completion::Ok(_)), Operation::Put { .. }) => json!({"type": "write_ok"}),

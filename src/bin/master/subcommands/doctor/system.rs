@@ -71,7 +71,7 @@ fn summary(promise: SuitePromise, needs: &[Option<String>]) -> String {
         *counts.entry(need).or_default() += 1;
     }
     let possible = needs.iter().filter(|need| need.is_none()).count();
-    let mut text = format!("{possible} of the {} scenarios for `agreement {}` can run\n", needs.len(), promise.word());
+    let mut text = format!("{possible} of the {} scenarios of the suite `{}` can run\n", needs.len(), promise.word());
     if let Some((need, count)) = counts.into_iter().max_by_key(|(_, count)| *count) {
         text += &format!("the commonest reason, in {}: {need}\n", counted(count, "scenario"));
     }

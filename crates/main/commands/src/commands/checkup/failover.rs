@@ -5,7 +5,7 @@ use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_orchestrator::RunError;
-use splitbrain_system::{PollPauses, names};
+use splitbrain_system::PollPauses;
 
 use crate::commands::checkup::{KEY, Trial, VALUE};
 use crate::commands::leaders::detect_leader;
@@ -48,7 +48,6 @@ impl Trial<'_> {
     pub(super) fn measure_with_pauses(&mut self) -> Result<String, RunError> {
         let put = Operation::Put { key: KEY.into(), value: VALUE.into() };
         let mut longest = None;
-        let mut indispensable = Vec::new();
         for (index, server) in self.servers.clone().into_iter().enumerate() {
             if !self.experiment.cluster().is_running(server) {
                 break;
@@ -59,30 +58,22 @@ impl Trial<'_> {
             self.experiment.cluster_mut().pause(server, line)?;
             let time = self.await_write(&put)?;
             longest = longest.max(time);
-            if time.is_none() {
-                indispensable.push(server);
-            }
             if self.experiment.cluster().is_paused(server) {
                 self.experiment.cluster_mut().resume(server)?;
             }
+            let Some(time) = time else {
+                self.report_indispensable(server)?;
+                return Ok(String::new());
+            };
+            self.note_recovery(time);
             // The next pause must not meet a cluster that still recovers from this one.
             wait(self.experiment, self.allowed_failover.unwrap_or_default())?;
-            if time.is_none() && self.await_write(&put)?.is_none() {
-                break;
-            }
-        }
-        if let Some(time) = longest {
-            self.note_recovery(time);
-        }
-        if !indispensable.is_empty() {
-            self.report_indispensable(&indispensable)?;
-            return Ok(String::new());
         }
         let remark = |time| format!("; with a server paused, a write succeeded within {}", in_tenths(time));
         Ok(longest.map(remark).unwrap_or_default())
     }
 
-    fn report_indispensable(&mut self, servers: &[NodeName]) -> Result<(), RunError> {
+    fn report_indispensable(&mut self, server: NodeName) -> Result<(), RunError> {
         let other_cause = if self.has_client_program() {
             ", unless the client's program uses only one server: then omit `client=`, and run that program beside each \
              server, as the tutorial shows for consoles"
@@ -90,9 +81,8 @@ impl Trial<'_> {
             ""
         };
         let message = format!(
-            "no write succeeded within {ELECTION_LIMIT} while one server was paused ({}); scenarios will report that as \
-             a bug of the servers{other_cause}",
-            names(servers)
+            "no write succeeded within {ELECTION_LIMIT} while {server} was paused; scenarios will report that as a bug of \
+             the servers{other_cause}"
         );
         self.experiment.report(Finding::new(Code::NoFailover, message))
     }

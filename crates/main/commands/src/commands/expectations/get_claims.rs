@@ -38,7 +38,7 @@ pub(super) fn await_value(
             return Ok(wrong.unwrap_or(CheckResult { subject, ..silence }));
         };
         let result = CheckResult { subject, ..check_response(experiment, &completion, key, condition, wanted) };
-        if result.holds == Some(wanted) {
+        if result.holds == Some(wanted) && !is_stale(experiment, key, &completion) {
             return Ok(result);
         }
         let Some(deadline) = deadline else { return Ok(result) };
@@ -53,6 +53,17 @@ pub(super) fn await_value(
         wait(experiment, again - now)?;
         settle(experiment)?;
     }
+}
+
+/// Returns whether servers that may serve stale reads have certainly done so. Such a response proves nothing yet.
+fn is_stale(experiment: &Experiment, key: &str, completion: &Completion) -> bool {
+    let found = match completion {
+        Completion::Ok(ok) => ok.value.as_ref(),
+        Completion::Error(error) if error.code == ErrorCode::KEY_DOES_NOT_EXIST => None,
+        Completion::Error(_) => return false,
+    };
+    experiment.settings().server_program.has_stale_reads()
+        && experiment.system().evidence().is_some_and(|evidence| !evidence.may_be_current(&Value::text(key), found))
 }
 
 /// Checks the response to a get of `key`.

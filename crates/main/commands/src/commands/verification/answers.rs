@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use splitbrain_checker::consistency::{
-    Budget, Guarantee, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, has_only_justified_refusals, judge,
-    judge_sessions, without_stale_reads,
+    Budget, HistoryVerdict, Question, SHOW_ANY_SCRIPT, WHY_LABEL, has_only_justified_refusals, judge, judge_sessions,
 };
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_checker::workload::{NO_SUCCESSFUL_READ, has_only_failed_reads};
@@ -58,10 +57,8 @@ fn check_calls(experiment: &Experiment, operations: &[Call], property: ResponseC
     // The search for a possible order may take very long. It stops when the run is interrupted or reaches its time
     // limit.
     let must_end = || experiment.cluster().must_end();
-    let guarantee = if property == ResponseCheck::Sequential { Guarantee::Sequential } else { Guarantee::Linearizable };
-    let question = Question { guarantee, ..Question::default() };
+    let question = Question { guarantee: property.guarantee(), ..Question::default() };
     let check = |calls: &[Call]| {
-        let calls = if property == ResponseCheck::Ordered { &without_stale_reads(calls) } else { calls };
         judge(calls, &question, &Budget::until(&must_end)).expect("all of these are operations on keys")
     };
     let HistoryVerdict { verdict, mut text, mut problems } = check(operations);

@@ -11,12 +11,13 @@ use crate::state::{Experiment, WorkloadClient, WorkloadRun};
 const MAX_STARTED_CLIENTS: usize = 3;
 
 /// Starts client programs if requests are typed at those, and the script has started none.
-pub(super) fn start_client_programs(experiment: &mut Experiment) -> Result<(), RunError> {
+pub(super) fn start_client_programs(experiment: &mut Experiment, targets: Option<&[NodeName]>) -> Result<(), RunError> {
     let is_needed = |spec: &NodeSpec| spec.types_requests() && !spec.client.is_empty();
     if !experiment.settings().server_program.spec().is_some_and(is_needed) || !client_programs(experiment).is_empty() {
         return Ok(());
     }
-    for server in experiment.system().replicas().into_iter().take(MAX_STARTED_CLIENTS) {
+    let servers = targets.map_or_else(|| experiment.system().replicas(), <[_]>::to_vec);
+    for server in servers.into_iter().take(MAX_STARTED_CLIENTS) {
         let cluster = experiment.cluster();
         let nodes = cluster.node_names();
         let is_taken =
@@ -64,13 +65,15 @@ pub fn describe_open_line(experiment: &Experiment, client: &WorkloadClient) -> O
 
 /// Returns why the silence of a client proves nothing: its program may have dropped one line, and has got no other.
 pub fn unproven_silence(experiment: &Experiment, client: &WorkloadClient) -> Option<String> {
-    let always_ends = |line: &ConsoleLine| line.within.is_some() || line.unknown.is_some() && line.repeats == 0;
-    if lines_of(experiment, client).all(always_ends) {
+    let part = experiment.system().part_of_open_request(client.name)?;
+    let line = experiment.cluster().spec_of(client.console.as_ref()?.node)?.consoles.get(&part)?;
+    if line.within.is_some() || line.unknown.is_some() && line.repeats == 0 {
         return None;
     }
     Some(format!(
-        "{}, so it got no further request; if the program can leave a line unanswered, give `console put` and `console \
-         get` an option such as `within=30s`",
-        describe_open_line(experiment, client)?
+        "{}, so it got no further request; if the program can leave a line unanswered, give `console {}` an option such \
+         as `within=30s`",
+        describe_open_line(experiment, client)?,
+        part.word()
     ))
 }

@@ -22,11 +22,12 @@ const READERS: usize = 4;
 pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u64), RunError> {
     let now = experiment.cluster().now();
     let has_stale_reads = experiment.settings().server_program.has_stale_reads();
+    let catching_up = if has_stale_reads { experiment.settings().operation_limit() } else { Span(0) };
     let run = experiment.workloads_mut().running.as_mut().expect("the caller has checked it");
     run.end_load(now);
     // Servers that have just passed a probe have recovered, but may not have converged.
     let has_recovered = run.served_at == Some(now) && !run.workload.measures_the_end() && !has_stale_reads;
-    let recovery = if has_recovered { Span(0) } else { RECOVERY };
+    let recovery = if has_recovered { Span(0) } else { RECOVERY.max(catching_up) };
     let remaining = run.until - now;
     wait(experiment, remaining)?;
     await_answers(experiment)?;
@@ -69,6 +70,7 @@ fn await_answers(experiment: &mut Experiment) -> Result<(), RunError> {
 
 /// Lets each client make its final request of this round. Returns whether any client made one.
 fn send_final_round(experiment: &mut Experiment, round: u32, recovery: Span) -> Result<bool, RunError> {
+    let lagging = lagging_servers(experiment);
     let Some((run, cluster)) = experiment.workload_and_cluster() else { return Ok(false) };
     // A server that did not answer in the last round would cost a timeout in each.
     let may_answer = |client: &WorkloadClient| {
@@ -77,6 +79,7 @@ fn send_final_round(experiment: &mut Experiment, round: u32, recovery: Span) -> 
     let mut requests = Vec::new();
     for (index, client) in run.clients.iter().enumerate() {
         if may_answer(client)
+            && !lagging.contains(&client.server)
             && let Some(request) = run.workload.last(index, round)
         {
             requests.push((index, request));
@@ -95,6 +98,17 @@ fn send_final_round(experiment: &mut Experiment, round: u32, recovery: Span) -> 
     Ok(true)
 }
 
+/// Returns the servers whose final reads would prove nothing: these may be stale, and a fault may keep them so.
+fn lagging_servers(experiment: &Experiment) -> Vec<NodeName> {
+    if !experiment.settings().server_program.has_stale_reads() {
+        return Vec::new();
+    }
+    let are_apart = experiment.active_faults().separation_of_servers().is_some();
+    let mut servers = experiment.system().replicas();
+    servers.retain(|server| are_apart || !experiment.system().reaches_majority(*server));
+    servers
+}
+
 /// Makes the reads that every running server of the workload must answer, as [`ReadBack`] plans them.
 fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError> {
     let Some(run) = &experiment.workloads().running else { return Ok(()) };
@@ -104,7 +118,9 @@ fn read_back(experiment: &mut Experiment, recovery: Span) -> Result<(), RunError
     }
     wait(experiment, recovery)?;
     let run = experiment.workloads().running.as_ref().expect("it still runs");
-    let servers = servers_to_read(experiment, run);
+    let lagging = lagging_servers(experiment);
+    let mut servers = servers_to_read(experiment, run);
+    servers.retain(|server| !lagging.contains(server));
     let retries = if run.workload.waits_for_every_server() { Retries::AtEveryServer } else { Retries::UntilOneAnswers };
     let plan = ReadBack::new(&servers, requests.len(), retries, experiment.cluster().now());
     let routes = add_readers(experiment, &servers);

@@ -161,7 +161,7 @@ impl ReadinessProbe {
         let also = print.map_or_else(String::new, |print| format!(" or {print}"));
         let addresses: Vec<_> = self.addresses.iter().map(ToString::to_string).collect();
         let cause = if addresses.is_empty() {
-            "if the program uses only UDP, remove `port=` from the `run` command".to_owned()
+            "if the program uses only UDP, replace `port=` in the `run` command with `network=ip`".to_owned()
         } else if self.ports.are_shared() {
             let advice = "if each server has its own port, write a sum such as `port={id+7000}`";
             format!("it listens on {} instead; {advice}", addresses.join(", "))

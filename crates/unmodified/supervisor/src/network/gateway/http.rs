@@ -148,7 +148,11 @@ impl HttpCall {
         };
         match &self.request.ok {
             Some(ok) if !compile(&self.fill_in(ok, regex::escape))?.is_match(&selected.text()) => {
-                Err(Failure::not_understood(&format!("does not match `ok={ok}`"), body.as_bytes()))
+                let problem = match &self.request.field {
+                    Some(_) => format!("has a `field` that does not match `ok={ok}`"),
+                    None => format!("does not match `ok={ok}`"),
+                };
+                Err(Failure::not_understood(&problem, body.as_bytes()))
             }
             _ => Ok(selected),
         }
