@@ -10,12 +10,12 @@ from pathlib import Path
 
 SINK = Path(__file__).resolve().parent / "gateways/sink.c"
 URL = "http://{name}:6379/{key}"
-HTTP = f'read="GET {URL}" write="PUT {URL} body={{value}}"'
+HTTP = f'run "./sink" port=6379 read="GET {URL}" write="PUT {URL} body={{value}}'
 # The `run` line of each way, and its number of puts. The first one is the reference.
 WAYS = {
     "gateway=redis": ('run "./sink" port=6379 gateway=redis', 4000),
-    "HTTP": (f'run "./sink" port=6379 {HTTP}', 4000),
-    "HTTP, a connection for each request": (f'run "./sink close" port=6379 {HTTP}', 4000),
+    "HTTP": (f'{HTTP}"', 4000),
+    "HTTP with keep-alive": (f'{HTTP} header=Connection:keep-alive"', 4000),
     "curl": (f'run "./sink" port=6379 read="curl -s {URL}" write="curl -s {URL}?{{value}}"', 40),
 }
 

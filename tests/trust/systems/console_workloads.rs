@@ -17,6 +17,7 @@ while read -r command key value; do
     hangs.*.3) echo waiting; sleep 100000 ;;
     forgets.put.*) test ! -f "store/$key" || { echo stored; continue; } ;;
     c2.*) continue ;;
+    garbles.get.*) echo "name '$key' is not defined"; continue ;;
     connects.*) test "$connected" || exit 1 ;;
   esac
   case $command in
@@ -103,4 +104,13 @@ fn checkup_tries_the_program_of_each_client() {
     let output = run_with(AT_CLIENTS, "{name}", "", "cluster servers=2 clients=2\ncheckup");
     assert_says(&output, 1, "`other clients` does not work");
     assert_says(&output, 1, "at c2, c2 printed no line");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_line_that_no_pattern_matches_is_no_violation() {
+    for lines in ["must put c1 x 1\nverify all", "workload lin-kv rate=20 time=1s"] {
+        let output = run_with(AT_SERVERS, "garbles", "within=5s", &format!("cluster servers=1 clients=1\n{lines}"));
+        assert_says(&output, 5, "a response was not understood, so check the system file: s1 printed `name ");
+    }
 }

@@ -123,3 +123,14 @@ fn doctor_suggests_no_pattern_for_a_missing_key_that_looks_like_a_refusal() {
     );
     assert_says(&master(&project, "doctor --system my-store.txt"), 1, "s2 gives this one for a key that exists");
 }
+
+#[needs(ptrace)]
+#[test]
+fn the_failover_lasts_until_the_new_leader_takes_a_write() {
+    let project = project_with(&format!("{SYSTEM}role \"sh role.sh {{name}}\"\n"));
+    project.write(
+        "role.sh",
+        "read -r beat <store/beat\ntest $1 = s1 || { test $1 = s2 && test $(($(date +%s) - beat)) -gt 1; }",
+    );
+    assert_says(&master(&project, "test scripts/death.txt"), 0, "1 passed");
+}

@@ -95,3 +95,11 @@ fn a_request_that_cannot_work_is_refused() {
         assert_says(&run(&project_with(&SYSTEM.replace(right, wrong)), "cluster servers=1\n"), 2, part);
     }
 }
+
+#[needs(python3, ptrace)]
+#[test]
+fn a_response_that_is_not_understood_is_no_violation() {
+    let project = project_with(&SYSTEM.replace("field=data.value\"", "field=value\" timeout=1s"));
+    let output = run(&project, "cluster servers=1 clients=1\nmust put c1 x 1\nverify all\n");
+    assert_says(&output, 5, "a response was not understood, so check the system file: s1: its response has no field");
+}

@@ -26,9 +26,13 @@ pub use unanswered::UnansweredOperations;
 use splitbrain_checker::history::Moment;
 use splitbrain_core::base::{Span, Verdict};
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::finding::{Finding, VerdictPolicy, decide};
+use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
 
 use crate::judge::finding_list::FindingList;
+
+/// Why wrong responses prove nothing after [`Judge::has_surplus_response`].
+pub const SURPLUS_RESPONSE: &str =
+    "some responses look wrong, but a repeated one may have counted for another operation";
 
 /// The findings of a run, and what its checks have covered.
 #[derive(Debug, Default)]
@@ -249,6 +253,11 @@ impl Judge {
     /// Returns the findings that are no failures.
     pub fn gaps_and_notes(&self) -> &[Finding] {
         self.others.listed()
+    }
+
+    /// Returns whether a console has repeated a response, which may then have counted for another operation.
+    pub fn has_surplus_response(&self) -> bool {
+        self.gaps_and_notes().iter().any(|finding| finding.code == Code::SurplusResponse)
     }
 
     /// Forgets all gaps and notes but the first `count`.

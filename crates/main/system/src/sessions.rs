@@ -53,6 +53,8 @@ pub struct Sessions {
     dialogs: Dialogs,
     /// Why the last operation of each client has timed out, if it has.
     timeouts: BTreeMap<NodeName, String>,
+    /// The servers whose last response a gateway could not read, each with the reason.
+    not_understood: BTreeMap<NodeName, String>,
     /// The incarnation of each node at which the `console start` lines were typed.
     greeted: BTreeMap<NodeName, Option<Incarnation>>,
     /// The incarnation of each node that has finished with those lines.
@@ -351,6 +353,16 @@ impl System {
             servers.rotate_left(index);
         }
         servers
+    }
+
+    /// Quotes the last response of a node if it was not understood. The system file may then be at fault, and not the
+    /// node.
+    pub fn response_not_understood(&self, node: NodeName) -> Option<String> {
+        if let Some(reason) = self.sessions.not_understood.get(&node) {
+            return Some(self.render(format_args!("{node}: {reason}")));
+        }
+        let description = self.sessions.dialogs.describe_unmatched(node)?;
+        Some(self.render(format_args!("{node} {description}")))
     }
 
     /// Returns whether an operation is typed at the program of its client.

@@ -25,6 +25,9 @@ pub(crate) struct Clock {
     master_date: NodeDate,
     /// Where this node's share of each microsecond starts.
     node_offset: Nanoseconds,
+    /// How much longer this node has been up than the others. Many reads in one microsecond use up `node_offset`, and
+    /// servers that start together would then seed their random numbers alike, as Java does with this clock.
+    extra_uptime: Nanoseconds,
     /// The last value of the CPU's counter.
     counter: u64,
     /// Whether each read takes time, under the option `cost`.
@@ -33,8 +36,13 @@ pub(crate) struct Clock {
 
 impl Clock {
     pub fn new(node: u64) -> Self {
-        let node_offset = node % (MICROSECOND / NANOSECONDS_PER_NODE) * NANOSECONDS_PER_NODE;
-        Self { date_origin: Date::default().unix_seconds() * SECOND, node_offset, ..Self::default() }
+        let share = node % (MICROSECOND / NANOSECONDS_PER_NODE);
+        Self {
+            date_origin: Date::default().unix_seconds() * SECOND,
+            node_offset: share * NANOSECONDS_PER_NODE,
+            extra_uptime: share * MICROSECOND,
+            ..Self::default()
+        }
     }
 
     /// Sets the date with which the node starts, before any process runs.
@@ -64,7 +72,7 @@ impl Clock {
     }
 
     fn origin_of(&self, clock: ClockId) -> Nanoseconds {
-        if clock.is_realtime() { self.date_origin } else { UPTIME_SECONDS * SECOND }
+        if clock.is_realtime() { self.date_origin } else { UPTIME_SECONDS * SECOND + self.extra_uptime }
     }
 
     pub fn has_passed(&self, deadline: Option<Nanoseconds>) -> bool {
@@ -146,6 +154,7 @@ impl Clock {
             next_sample: u64::MAX,
             node_offset: self.node_offset,
             date_origin: self.date_origin,
+            monotonic_origin: self.origin_of(ClockId::MONOTONIC),
             has_cost: self.has_cost,
         }
     }
@@ -201,6 +210,12 @@ mod tests {
         assert_eq!(clock.now(), 2_000);
         clock.advance_to(5);
         assert_eq!(clock.now(), 2_000);
+    }
+
+    #[test]
+    fn the_monotonic_clocks_of_nodes_differ_by_more_than_their_reads_add() {
+        let [first, second] = [1, 2].map(|node| Clock::new(node).read(ClockId::MONOTONIC));
+        assert!(second - first >= MICROSECOND);
     }
 
     #[test]

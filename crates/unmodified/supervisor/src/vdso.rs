@@ -14,7 +14,7 @@ use crate::abi::{Address, NULL, field_address, plain_structs};
 use crate::arch::{CLOCK_GETTIME, GETTIMEOFDAY, PATCHED_BYTES, RETURN_BYTES, VDSO_FUNCTIONS, vdso_prologue};
 use crate::memory::AddressSpace;
 use crate::registers::Registers;
-use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND, UPTIME_SECONDS};
+use crate::time::{ClockId, MICROSECOND, Nanoseconds, SECOND};
 
 /// Successive reads differ by a nanosecond, so a microsecond has room for this many. Time must then pass.
 pub const READS_PER_INSTANT: u64 = 1_000;
@@ -92,6 +92,8 @@ pub struct VdsoClock {
     pub node_offset: Nanoseconds,
     /// `CLOCK_REALTIME` minus `now`.
     pub date_origin: Nanoseconds,
+    /// `CLOCK_MONOTONIC` minus `now`.
+    pub monotonic_origin: Nanoseconds,
     /// Whether each read is a syscall, because it has a cost.
     pub has_cost: bool,
 }
@@ -110,9 +112,10 @@ impl VdsoClock {
 
     pub fn store(&self, memory: &AddressSpace, address: Address) {
         let date = self.now.saturating_add(self.date_origin);
+        let uptime = self.now.saturating_add(self.monotonic_origin);
         let data = VdsoData {
-            monotonic_seconds: self.now / SECOND + UPTIME_SECONDS,
-            monotonic_nanoseconds: self.now % SECOND,
+            monotonic_seconds: uptime / SECOND,
+            monotonic_nanoseconds: uptime % SECOND,
             reads: self.reads,
             max_reads: if self.has_cost { 0 } else { self.max_reads.min(self.next_sample) },
             node_offset: self.node_offset,

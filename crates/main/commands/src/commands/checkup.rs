@@ -39,6 +39,7 @@ const KEY: &str = "k7q";
 const MISSING_KEY: &str = "m5w";
 const VALUE: &str = "4711";
 const NEXT_VALUE: &str = "4712";
+const LAST_VALUE: &str = "4714";
 const NUMBER_KEY: u64 = 7351;
 const NUMBER_VALUE: u64 = 4713;
 
@@ -57,7 +58,7 @@ impl Command for Checkup {
             phase: Phase::TakesTime,
             summary: "Try each part of the system once, and stop at the first one that does not work.",
             details: "The first client writes the key `k7q` at each server, and reads it there. The other steps are a \
-                      missing key, the other client programs, `cas`, the stores, the chains, the leader, and the restart of one server. A part that \
+                      missing key, the other client programs, `cas`, a second write, the stores, the chains, the leader, and the restart of one server. A part that \
                       the system lacks is left out. A failure shows what was sent, what came back, and the line to \
                       change. With `failover`, the command also measures how long the servers take to start, and to \
                       replace one of them. If that is over half of TIME, a note names the time that scenarios need. \
@@ -127,7 +128,7 @@ const OTHER_CLIENTS: &str = "other clients";
 const NUMBERS: &str = "numbers";
 
 /// The steps in their order, each with the part that it tries.
-const STEPS: [(&str, Option<SystemPart>, Step); 12] = [
+const STEPS: [(&str, Option<SystemPart>, Step); 13] = [
     ("start", None, |trial| trial.start()),
     ("write", Some(SystemPart::Put), |trial| trial.write()),
     ("read", Some(SystemPart::Get), |trial| trial.read()),
@@ -138,6 +139,7 @@ const STEPS: [(&str, Option<SystemPart>, Step); 12] = [
     ("store", Some(SystemPart::Store), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Store))),
     ("chain", Some(SystemPart::Chain), |trial| trial.until_caught_up(|trial| trial.check_dump(SystemPart::Chain))),
     ("cas", Some(SystemPart::Cas), |trial| trial.compare_and_set()),
+    ("second write", Some(SystemPart::Get), |trial| trial.overwrite()),
     ("leader", Some(SystemPart::Leader), |trial| trial.leader()),
     ("restart", None, |trial| trial.restart()),
 ];
@@ -300,8 +302,11 @@ impl Trial<'_> {
         self.until_caught_up(|trial| {
             let get = Operation::Get { key: KEY.into() };
             let expected = format!("the value `{VALUE}`");
+            // Several client programs at once could provoke a race, which is for the scenarios to find.
+            let only_reader = trial.has_client_program().then_some(trial.client);
+            let is_left_out = |reader, _| only_reader.is_some_and(|only| reader != only);
             let reads =
-                trial.experiment.client().read_keys(&trial.servers, &[KEY.into()], Retries::None, |_, _| false)?;
+                trial.experiment.client().read_keys(&trial.servers, &[KEY.into()], Retries::None, is_left_out)?;
             let mut serving = Vec::new();
             let mut first_error = None;
             for (server, mut results) in reads {
@@ -359,15 +364,10 @@ impl Trial<'_> {
 
     /// Requires that the programs of the other clients work too. Each may have ports or servers of its own.
     fn read_at_other_clients(&mut self) -> Result<StepResult, RunError> {
-        let get = Operation::Get { key: KEY.into() };
         let others = self.other_clients();
         for &client in &others {
-            let completion = self.perform_by(client, &get)?;
-            if !matches!(&completion, Completion::Ok(ok) if ok.value.as_ref().is_some_and(|it| it.to_string() == VALUE))
-            {
-                let problem = Problem::of_operation(&get, &completion, &format!("the value `{VALUE}`"));
-                let may_pass = completion.is_answered();
-                return Ok(Err(Problem { may_pass, found: format!("at {client}, {}", problem.found), ..problem }));
+            if let Err(problem) = self.read_by(client, VALUE)? {
+                return Ok(Err(problem));
             }
         }
         Ok(Ok(names(&others)))
@@ -389,6 +389,28 @@ impl Trial<'_> {
             Completion::Error(error) if error.code == ErrorCode::PRECONDITION_FAILED => Ok(cas.to_string()),
             other => Err(Problem::of_operation(&cas, &other, "a mismatch, the second time").about_option("mismatch")),
         })
+    }
+
+    /// Requires that a read shows a later value, and not one from a cache or the oldest version.
+    fn overwrite(&mut self) -> Result<StepResult, RunError> {
+        let put = Operation::Put { key: KEY.into(), value: LAST_VALUE.into() };
+        if let other @ Completion::Error(_) = self.perform(&put)? {
+            return Ok(Err(Problem::of_operation(&put, &other, "a success")));
+        }
+        self.until_caught_up(|trial| {
+            Ok(trial.read_by(trial.client, LAST_VALUE)?.map(|()| format!("read {LAST_VALUE}")))
+        })
+    }
+
+    fn read_by(&mut self, client: NodeName, value: &str) -> Result<Result<(), Problem>, RunError> {
+        let get = Operation::Get { key: KEY.into() };
+        let completion = self.perform_by(client, &get)?;
+        if matches!(&completion, Completion::Ok(ok) if ok.value.as_ref().is_some_and(|it| it.to_string() == value)) {
+            return Ok(Ok(()));
+        }
+        let problem = Problem::of_operation(&get, &completion, &format!("the value `{value}`"));
+        let found = format!("at {client}, {}", problem.found);
+        Ok(Err(Problem { may_pass: completion.is_answered(), found, ..problem }))
     }
 
     /// Returns the entries of the store or the chain at each server.

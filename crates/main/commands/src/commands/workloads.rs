@@ -5,7 +5,7 @@ mod consoles;
 mod final_requests;
 mod verdict;
 
-pub use consoles::{describe_open_line, longest_open_line, unproven_silence};
+pub use consoles::{describe_misunderstanding, describe_open_line, longest_open_line, unproven_silence};
 pub use verdict::check_so_far;
 
 use serde_json::Value as Json;

@@ -2,13 +2,18 @@
 
 use splitbrain_core::base::log_target::SCRIPT;
 
-use crate::judge::{CheckOutcome, CheckViolation};
+use crate::judge::{CheckOutcome, CheckViolation, ResponseCheck, SURPLUS_RESPONSE};
 use crate::state::Experiment;
 use splitbrain_orchestrator::RunError;
 
 impl Experiment {
     /// Takes the result of the check `name`: counts it, and reports a violation or why the check is undecided.
     pub fn conclude(&mut self, name: &str, outcome: CheckOutcome) -> Result<(), RunError> {
+        let is_doubtful = self.judge.has_surplus_response() && ResponseCheck::named(name).is_some();
+        let outcome = match outcome {
+            CheckOutcome::Violated(_) if is_doubtful => CheckOutcome::inconclusive(SURPLUS_RESPONSE),
+            other => other,
+        };
         if let CheckOutcome::Violated(CheckViolation::Command(failure)) = &outcome
             && self.is_explained_by_early_crash(failure)
         {

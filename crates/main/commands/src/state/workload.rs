@@ -399,7 +399,7 @@ impl WorkloadRun {
             let text = body["text"].as_str();
             error = Some(text.map_or_else(|| body.to_string(), str::to_owned));
             // An adapter reports an unknown outcome even if its server has not responded at all.
-            if self.has_adapters && error_code(body) == Some(ErrorCode::CRASH) {
+            if self.has_adapters && matches!(error_code(body), Some(ErrorCode::CRASH | ErrorCode::NOT_UNDERSTOOD)) {
                 let request = self.operations[index].body().clone();
                 adapter_failure = Some((request, text.unwrap_or_default().to_owned()));
             }

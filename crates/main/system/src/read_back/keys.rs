@@ -41,6 +41,10 @@ impl ReadError {
 
 impl fmt::Display for ReadError {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // A read at one server ends with this code after any error, so only its text says something.
+        if self.code == ErrorCode::TEMPORARILY_UNAVAILABLE && !self.text.is_empty() {
+            return write!(formatter, "an error ({})", quoted(&self.text));
+        }
         formatter.write_str(&self.code.err_name())?;
         if self.text.is_empty() { Ok(()) } else { write!(formatter, " ({})", quoted(&self.text)) }
     }

@@ -5,6 +5,7 @@ use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::fault::ProbePurpose;
 use splitbrain_core::gateway::{LOCAL_FIELD, TEXT_FIELD};
 use splitbrain_core::store::Operation;
+use splitbrain_core::wire::ErrorCode;
 use splitbrain_core::wire::Request;
 use splitbrain_orchestrator::{PartSource, RelayNews, RunError, SystemPart};
 use splitbrain_protocols::Consistency;
@@ -130,7 +131,14 @@ impl System {
             AttemptState::NotDelivered(reason) => return Ok(Some(AttemptEnd::Refused((*reason).to_owned()))),
             AttemptState::ResponseArrived(body) => {
                 let refusal = self.cluster.spec_of(node).and_then(|spec| spec.refusal.as_deref());
-                return Ok(Some(AttemptEnd::of_response(body, &attempt.operation, refusal, in_reply_to)));
+                let end = AttemptEnd::of_response(body, &attempt.operation, refusal, in_reply_to);
+                match &end {
+                    AttemptEnd::Unknown(reason) if body["code"] == ErrorCode::NOT_UNDERSTOOD.0 => {
+                        self.sessions.not_understood.insert(node, reason.clone());
+                    }
+                    _ => _ = self.sessions.not_understood.remove(&node),
+                }
+                return Ok(Some(end));
             }
             AttemptState::ResponseLost(due, body) if *due <= now && !has_died => {
                 self.cluster.relay(node, client, body)?;

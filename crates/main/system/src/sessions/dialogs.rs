@@ -136,6 +136,14 @@ impl Dialogs {
         Some(self.open_dialog(node, number)?.describe(""))
     }
 
+    /// Says what a program has printed after its last operation, if that is not a response that a pattern matches.
+    pub fn describe_unmatched(&self, node: NodeName) -> Option<String> {
+        let dialogs = self.0.get(&node)?;
+        let newest = dialogs.open.last().filter(|dialog| !dialog.unmatched.is_empty())?;
+        let is_last = dialogs.responses.last_key_value().is_none_or(|(answered, _)| *answered < newest.number);
+        is_last.then(|| newest.describe(""))
+    }
+
     /// Does what [`Self::describe_open`] does for an operation that has timed out, and adds the remedy.
     pub fn describe_unanswered(&self, node: NodeName, number: u64, limit: Span) -> Option<String> {
         let dialog = self.open_dialog(node, number)?;
@@ -280,7 +288,8 @@ impl Dialog {
     fn response_in(&self, line: &str) -> Option<ConsoleResponse> {
         self.patterns.iter().find_map(|(meaning, pattern)| {
             let groups = pattern.captures(line).into_iter().next()?;
-            let text = if *meaning == Meaning::Read { groups.first().copied().unwrap_or_default() } else { line };
+            let text =
+                if *meaning == Meaning::Read { groups.first().copied().unwrap_or_default().trim_end() } else { line };
             Some(ConsoleResponse { meaning: *meaning, text: text.to_owned() })
         })
     }

@@ -25,6 +25,8 @@ impl ErrorCode {
     pub const DEPENDENCIES_NOT_SATISFIED: Self = Self(1001);
     /// The client has no server to ask.
     pub const NO_SERVER: Self = Self(1002);
+    /// A gateway cannot read the server's response: the operation may or may not have happened.
+    pub const NOT_UNDERSTOOD: Self = Self(999);
 
     /// Returns whether it is certain that the request did not take effect and never will. For a code without a
     /// definition it is not. Programs for Maelstrom may use codes from 1000 on for anything: their answers are judged by

@@ -39,8 +39,20 @@ impl Trial<'_> {
             self.experiment.report(Finding::new(Code::NoFailover, message))?;
             return Ok(String::new());
         };
+        // A new leader may need more time before it takes writes, and its clients before they find it.
+        let begin = self.experiment.cluster().now();
+        let others = self.servers.iter().find(|server| self.experiment.cluster().is_running(**server));
+        if let Some(&other) = others {
+            self.experiment.system_mut().join(self.client, other)?;
+        }
+        if self.await_write(&Operation::Put { key: KEY.into(), value: VALUE.into() })?.is_none() {
+            let message = format!("another server led, but no write succeeded within {ELECTION_LIMIT}");
+            self.experiment.report(Finding::new(Code::NoFailover, message))?;
+            return Ok(String::new());
+        }
+        let time = in_tenths(time + (self.experiment.cluster().now() - begin));
         self.note_recovery(time);
-        Ok(format!("; another server led within {time}"))
+        Ok(format!("; another server led and took a write within {time}"))
     }
 
     /// Pauses each server in turn, since any may be the leader, and measures the time until a write succeeds. Returns a

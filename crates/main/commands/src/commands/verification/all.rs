@@ -243,7 +243,7 @@ impl Procedure<'_> {
             match &outcome {
                 // The wrong response is the one that a probe or a read has just failed on.
                 CheckOutcome::Violated(_) if is_reported && [LINEARIZABLE, ORDERED].contains(&check.name) => {
-                    self.withdraw(check.name)
+                    self.withdraw(check.name);
                 }
                 CheckOutcome::Violated(_) => self.take(experiment, check.name, outcome)?,
                 CheckOutcome::Undecided(cause) if cause.kind != GapKind::NoEvidence && is_relied_on => {

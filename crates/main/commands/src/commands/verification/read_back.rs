@@ -19,7 +19,9 @@ use splitbrain_system::{Evidence, Inspected, KeyReads, ReadError, Retries, names
 use crate::commands::verification::answers::{history_until, lacks_successful_read};
 use crate::commands::verification::chains::shown_chains;
 use crate::commands::verification::lost_writes::{Store, WrittenKeys, describe_value, written_keys};
-use crate::commands::verification::recovery::{CONVERGED, Reach, progress_limit, unless_excused};
+use crate::commands::verification::recovery::{
+    CONVERGED, Reach, doubt_about_responses, progress_limit, unless_excused,
+};
 use crate::commands::verification::{DURABLE, PropertyOutcome, PropertyViolation};
 use crate::execution::wait;
 use crate::judge::ResponseCheck;
@@ -490,7 +492,10 @@ fn judge_defect(experiment: &Experiment, evidence: &Evidence, begin: Time, defec
         Defect::NoAccess(_) => {
             return ReadBackResult::Undecided("the system has no `get`, and its stores lack written keys".to_owned());
         }
-        Defect::FailedRead(text, _) if !is_eventual => (DURABLE, describe_loss(text.into())),
+        Defect::FailedRead(text, _) if !is_eventual => match doubt_about_responses(experiment) {
+            Some(doubt) => return ReadBackResult::Undecided(doubt),
+            None => (DURABLE, describe_loss(text.into())),
+        },
         // Eventual consistency does not promise a response. But `ERR_DEP` says that the server lacks a write.
         Defect::FailedRead(text, code) if code != ErrorCode::DEPENDENCIES_NOT_SATISFIED => {
             return ReadBackResult::Undecided(text);

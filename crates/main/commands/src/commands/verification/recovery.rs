@@ -18,6 +18,7 @@ use crate::commands::stabilization::how_to_report_digest;
 use crate::commands::verification::chains::{has_opaque_blocks, shown_chains};
 use crate::commands::verification::lost_writes::describe_value;
 use crate::commands::verification::{PropertyOutcome, PropertyViolation};
+use crate::commands::workloads::describe_misunderstanding;
 use crate::dump_reliance::rely_on_dumps;
 use crate::execution::{await_consoles, restore_connections, settle, wait};
 use crate::judge::{ActiveFaults, CheckScope, Excuse, FailedAttempts, ResponseCheck};
@@ -299,6 +300,9 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
         if has_wrong_value && promised == ResponseCheck::Linearizable {
             return Ok(violation.into());
         }
+        if let Some(doubt) = doubt_about_responses(experiment) {
+            return Ok(PropertyOutcome::inconclusive(doubt));
+        }
         return Ok(unless_excused(experiment, evidence, begin, &experiment.cluster().node_names(), violation));
     }
     let took = Time(0) + (experiment.cluster().now() - begin);
@@ -339,6 +343,12 @@ pub(super) fn unless_excused(
         }
         None => violation.into(),
     }
+}
+
+/// Returns why an operation without a result proves nothing: a node has responded, but was not understood.
+pub(super) fn doubt_about_responses(experiment: &Experiment) -> Option<String> {
+    let mut nodes = experiment.cluster().node_names().into_iter();
+    nodes.find_map(|node| describe_misunderstanding(experiment, node))
 }
 
 /// Returns whether a fault of a link can disturb these nodes.
@@ -451,6 +461,7 @@ fn await_probe(
     let limit = progress_limit(experiment);
     let begin = experiment.cluster().now();
     let mut pauses = PollPauses::default();
+    let mut stale = None;
     loop {
         let completion = experiment.client().await_answer_until(ticket, deadline)?;
         // A probe that has waited behind operations of the script gets its time after the last of them.
@@ -469,8 +480,10 @@ fn await_probe(
             && probe_violation(completion.as_ref(), value, Consistency::Consensus).is_some();
         let is_repeated = is_stale || is_unknown && experiment.cluster().capabilities(client).network;
         if !is_repeated || now >= deadline {
-            return Ok(completion);
+            // The last read may have begun just before the deadline.
+            return Ok(completion.or(stale));
         }
+        stale = completion.filter(|_| is_stale);
         wait(experiment, pauses.next(now, deadline))?;
         ticket = submit(experiment, client, operation.clone())?;
     }

@@ -77,3 +77,9 @@ pub fn unproven_silence(experiment: &Experiment, client: &WorkloadClient) -> Opt
         part.word()
     ))
 }
+
+/// Quotes the last response of a node if it was not understood, with the remedy.
+pub fn describe_misunderstanding(experiment: &Experiment, node: NodeName) -> Option<String> {
+    let response = experiment.system().response_not_understood(node)?;
+    Some(format!("a response was not understood, so check the system file: {response}"))
+}

@@ -17,11 +17,12 @@ use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_system::Evidence;
 
 use crate::commands::workloads::access::has_lost_access;
-use crate::commands::workloads::consoles::{describe_open_line, unproven_silence};
+use crate::commands::workloads::consoles::{describe_misunderstanding, describe_open_line, unproven_silence};
 use crate::judge::{
-    CheckOutcome, CheckScope, CheckViolation, Excuse, FailedAttempts, LinkFilter, RenderedViolation, UndecidedCause,
+    CheckOutcome, CheckScope, CheckViolation, Excuse, FailedAttempts, LinkFilter, RenderedViolation, SURPLUS_RESPONSE,
+    UndecidedCause,
 };
-use crate::state::{Experiment, FinishedWorkload, WorkloadRun};
+use crate::state::{Experiment, FinishedWorkload, WorkloadClient, WorkloadRun};
 use splitbrain_orchestrator::RunError;
 
 /// What to do about a workload that had too little to check.
@@ -35,6 +36,9 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     let others = calls_of_others(experiment);
     run.workload.note_others(&others);
     let mut report = check_responses(experiment, &run);
+    if experiment.judge().has_surplus_response() && !std::mem::take(&mut report.problems).is_empty() {
+        report.unknown.push(SURPLUS_RESPONSE.to_owned());
+    }
     // The reasons that follow only say that too few requests succeeded.
     let is_inconclusive = !report.unknown.is_empty();
     let mut gaps = check_liveness(experiment, &run, &mut report);
@@ -143,8 +147,13 @@ fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut Workl
     let services = &experiment.settings().services;
     let excuse_of = |server| server_excuse(experiment, run, server).or_else(|| adapter_excuse(experiment, run));
     let is_unproven = is_silence_unproven(experiment, run);
+    let doubt_about = |client: &WorkloadClient| {
+        let unanswered = client.console.as_ref().filter(|_| !client.is_answered)?;
+        describe_misunderstanding(experiment, unanswered.node)
+    };
+    let reason_of = |client| unproven_silence(experiment, client).or_else(|| doubt_about(client));
     let blocked: BTreeMap<_, _> =
-        run.clients.iter().filter_map(|client| Some((client.server, unproven_silence(experiment, client)?))).collect();
+        run.clients.iter().filter_map(|client| Some((client.server, reason_of(client)?))).collect();
     let is_excused = |server: &NodeName| is_unproven || excuse_of(*server).is_some() || blocked.contains_key(server);
     // Without a fault as its cause, such a console leaves open whether its server works.
     let unexplained = blocked.iter().find(|(server, _)| excuse_of(**server).is_none());

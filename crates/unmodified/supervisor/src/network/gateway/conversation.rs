@@ -98,6 +98,7 @@ impl Failure {
     /// A response that says nothing about the operation, because it has this defect.
     pub(super) fn not_understood(defect: &str, response: &[u8]) -> Self {
         let response = text_of_bytes(response);
-        Self::unknown(format!("its response {defect}: {}", beginning(response.trim(), limits::QUOTED_BYTES)))
+        let text = format!("its response {defect}: {}", beginning(response.trim(), limits::QUOTED_BYTES));
+        Self { code: ErrorCode::NOT_UNDERSTOOD, text }
     }
 }

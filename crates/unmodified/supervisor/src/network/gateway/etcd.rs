@@ -176,7 +176,7 @@ mod tests {
             (429, r#"{"message":"etcdserver: too many requests"}"#, ErrorCode::TEMPORARILY_UNAVAILABLE),
             (503, r#"{"error":"etcdserver: leader changed"}"#, ErrorCode::CRASH),
             (200, r#"{"error":"stream closed"}"#, ErrorCode::CRASH),
-            (200, "{}", ErrorCode::CRASH),
+            (200, "{}", ErrorCode::NOT_UNDERSTOOD),
         ] {
             assert_eq!(read(cas.clone(), status, body).unwrap_err().code, code, "{body}");
         }

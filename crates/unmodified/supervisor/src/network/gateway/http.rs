@@ -273,8 +273,8 @@ mod tests {
             (200, r#"{"a":[{"b":17}]}"#, value("17")),
             (200, r#"{"a":[{"b":null}]}"#, Ok(Turn::Done(GatewayAnswer::Value(None)))),
             (404, "", Err(ErrorCode::KEY_DOES_NOT_EXIST)),
-            (200, r#"{"error":"no leader"}"#, Err(ErrorCode::CRASH)),
-            (200, "<html>", Err(ErrorCode::CRASH)),
+            (200, r#"{"error":"no leader"}"#, Err(ErrorCode::NOT_UNDERSTOOD)),
+            (200, "<html>", Err(ErrorCode::NOT_UNDERSTOOD)),
             (500, r#"{"a":[{"b":"blue"}]}"#, Err(ErrorCode::CRASH)),
             (307, "", Err(ErrorCode::TEMPORARILY_UNAVAILABLE)),
         ] {
@@ -311,6 +311,6 @@ mod tests {
     fn a_truncated_or_invalid_response_is_no_result() {
         let read = |text: &str| ResponseReader::default().read(&mut text.into(), true);
         assert_eq!(read("HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\n{}"), Ok(None));
-        assert_eq!(read("-ERR\r\n").unwrap_err().code, ErrorCode::CRASH);
+        assert_eq!(read("-ERR\r\n").unwrap_err().code, ErrorCode::NOT_UNDERSTOOD);
     }
 }
