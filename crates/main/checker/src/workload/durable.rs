@@ -297,7 +297,7 @@ mod tests {
             ("ok", &["7", "error 20"], "missing on s2; present on s1"),
             ("ok", &["7", "8"], "s2 returned 8"),
             ("ok", &["\"7\""], "s1 returned \"7\""),
-            ("ok", &[], "undecided: 1 write could not be read back, and may be lost: no server was running"),
+            ("ok", &[], "undecided: 1 write could not be read back, and may be lost: no server could be asked"),
             ("ok", &["error 11"], "undecided: 1 write could not be read back, and may be lost: s1 rejected"),
             ("ok", &["error 13", "timeout"], "at s2, failed or timed out"),
             ("timeout", &["7", "error 20"], "valid"),
