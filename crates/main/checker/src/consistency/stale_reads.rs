@@ -4,7 +4,7 @@
 //! read ended, or none. So a read proves only that a write of its value had taken effect by then.
 //!
 //! Deliberately missing: session guarantees. A client may see a key go back, as when its reads reach different replicas.
-//! And a read whose value several operations have tried to write is not held against any of them.
+//! A read is not checked if several operations may have written its value.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub const ORDERED: &str = "ordered";
 pub fn without_stale_reads(calls: &[Call]) -> Vec<Call> {
     let mut writes = BTreeMap::<_, Vec<usize>>::new();
     for (index, call) in calls.iter().enumerate() {
-        if let Some(value) = call.written().filter(|_| !matches!(call.outcome, CallOutcome::Refused(_))) {
+        if let Some(value) = call.possibly_written() {
             writes.entry((call.operation().key(), value)).or_default().push(index);
         }
     }
@@ -53,7 +53,7 @@ pub fn may_be_current<'c>(newest_first: impl Iterator<Item = &'c Call>, key: &Va
     let mut replaced_at = None;
     let mut was_written = found.is_none();
     for call in newest_first.filter_map(Call::on_key).filter(|call| call.operation().key() == key) {
-        let Some(value) = call.written().filter(|_| !matches!(call.outcome, CallOutcome::Refused(_))) else { continue };
+        let Some(value) = call.possibly_written() else { continue };
         if Some(value) == found {
             if call.succeeded().zip(replaced_at).is_none_or(|(ended, replaced_at)| ended > replaced_at) {
                 return true;
@@ -74,31 +74,36 @@ mod tests {
     use crate::consistency::{Budget, Question, judge};
     use crate::history::Moment;
 
-    /// Judges operations on one key that follow each other: `write 1`, `read 1`, `cas 1 2` or `final 1`. The suffix `?`
-    /// marks a timeout, and `!` a refusal.
-    fn holds(operations: &str) -> bool {
-        let call = |(index, operation): (u64, &str)| {
-            let words: Vec<_> = operation.trim_end_matches(['?', '!']).split(' ').collect();
-            let (request, answer) = match words[..] {
-                ["write", value] => (json!({"type": "write", "key": 0, "value": value}), json!({"type": "write_ok"})),
-                ["cas", from, to] => {
-                    (json!({"type": "cas", "key": 0, "from": from, "to": to}), json!({"type": "cas_ok"}))
-                }
-                [_, "none"] => (json!({"type": "read", "key": 0}), json!({"type": "error", "code": 20})),
-                _ => (json!({"type": "read", "key": 0}), json!({"type": "read_ok", "value": words[1]})),
-            };
-            let answer = match operation.chars().last() {
-                Some('?') => None,
-                Some('!') => Some(json!({"type": "error", "code": 11})),
-                _ => Some(answer),
-            };
-            let moment = |number| Moment { number, at: Time(number) };
-            let begun = Call::of_message(NodeName::client(1), NodeName::server(1), request, moment(2 * index));
-            let outcome = CallOutcome::of_message(answer);
-            let call = Call { ended: Some(moment(2 * index + 1)), outcome, is_last: words[0] == "final", ..begun };
-            call.on_key().unwrap().into_owned()
+    /// Returns the request and the response of `write 1`, `read 1`, `cas 1 2` or `final 1`. The suffix `?` marks a
+    /// timeout, and `!` a refusal.
+    fn messages_of(operation: &str) -> (serde_json::Value, Option<serde_json::Value>) {
+        let words: Vec<_> = operation.trim_end_matches(['?', '!']).split(' ').collect();
+        let (request, response) = match words[..] {
+            ["write", value] => (json!({"type": "write", "key": 0, "value": value}), json!({"type": "write_ok"})),
+            ["cas", from, to] => (json!({"type": "cas", "key": 0, "from": from, "to": to}), json!({"type": "cas_ok"})),
+            [_, "none"] => (json!({"type": "read", "key": 0}), json!({"type": "error", "code": 20})),
+            _ => (json!({"type": "read", "key": 0}), json!({"type": "read_ok", "value": words[1]})),
         };
-        let calls: Vec<_> = (1..).zip(operations.split(", ")).map(call).collect();
+        match operation.chars().last() {
+            Some('?') => (request, None),
+            Some('!') => (request, Some(json!({"type": "error", "code": 11}))),
+            _ => (request, Some(response)),
+        }
+    }
+
+    fn call_of(index: u64, operation: &str) -> Call {
+        let (request, response) = messages_of(operation);
+        let moment = |number| Moment { number, at: Time(number) };
+        let mut call = Call::of_message(NodeName::client(1), NodeName::server(1), request, moment(2 * index));
+        call.ended = Some(moment(2 * index + 1));
+        call.outcome = CallOutcome::of_message(response);
+        call.is_last = operation.starts_with("final");
+        call.on_key().unwrap().into_owned()
+    }
+
+    /// Judges operations on one key that follow each other.
+    fn holds(operations: &str) -> bool {
+        let calls: Vec<_> = (1..).zip(operations.split(", ")).map(|(index, text)| call_of(index, text)).collect();
         let judged = judge(&without_stale_reads(&calls), &Question::default(), &Budget::until(&|| false));
         judged.unwrap().verdict == Verdict::Passed
     }

@@ -274,6 +274,15 @@ impl Call {
         }
     }
 
+    /// Returns the value of a write that has taken effect, or may have.
+    #[must_use]
+    pub fn possibly_written(&self) -> Option<&Value> {
+        match self.outcome {
+            CallOutcome::Refused(_) => None,
+            _ => self.written(),
+        }
+    }
+
     /// Returns the command of a script that invokes this operation: `put c1 x 1`.
     #[must_use]
     pub fn command(&self) -> String {

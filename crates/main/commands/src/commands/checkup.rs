@@ -340,14 +340,14 @@ impl Trial<'_> {
         if matches!(&completion, Completion::Error(error) if error.code == ErrorCode::KEY_DOES_NOT_EXIST) {
             return Ok(Ok(get.to_string()));
         }
-        let serving = self.servers.iter().copied().find(|server| !self.unreadable.contains(server));
-        let Some(server) = serving.filter(|_| !self.is_typed(SystemPart::Get)) else {
-            return Ok(Err(Problem::of_operation(&get, &completion, "a missing key").about_option("missing")));
-        };
+        let unmatched = Problem::of_operation(&get, &completion, "a missing key").about_option("missing");
+        if self.is_typed(SystemPart::Get) {
+            return Ok(Err(unmatched));
+        }
         // The last response that the client has got may be that of a server which serves no read.
-        let Completion::Error(error) = self.perform_at(server, &get)? else {
-            return Ok(Err(Problem::of_operation(&get, &completion, "a missing key").about_option("missing")));
-        };
+        let serving = self.servers.iter().copied().find(|server| !self.unreadable.contains(server));
+        let Some(server) = serving else { return Ok(Err(unmatched)) };
+        let Completion::Error(error) = self.perform_at(server, &get)? else { return Ok(Err(unmatched)) };
         let found = format!("at {server}, {}", quoted(&error.text));
         for other in self.unreadable.clone() {
             let existing = self.perform_at(other, &Operation::Get { key: KEY.into() })?;

@@ -165,7 +165,7 @@ impl Experiment {
             let first = events().min().copied().unwrap_or(now);
             // Without a wrong response, what is wrong is the state that the servers have now.
             let is_of_state = problem.is_none_or(|problem| problem.wrong.is_empty());
-            let last = events().max().copied().filter(|_| !is_of_state).unwrap_or(now);
+            let last = if is_of_state { now } else { events().max().copied().unwrap_or(now) };
             let explainer = experiment.explainer(journal, None);
             let mut lines = if is_of_check { explainer.describe_all_connections() } else { Vec::new() };
             lines.extend(explainer.describe_faults(first, last));

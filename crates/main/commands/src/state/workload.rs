@@ -309,8 +309,10 @@ impl WorkloadRun {
     ) -> Result<Option<usize>, RunError> {
         let Some(client) = self.free_client_of(server) else { return Ok(None) };
         let mut request = self.workload.next(client, &mut self.rng);
-        // A console may take only a few requests during a probe, so chance must not decide whether both kinds occur.
-        if let Some(lacks_read) = lacks_read.filter(|_| self.has_consoles()) {
+        // A console may take only a few requests during a probe, so random ones might all be of one kind.
+        if self.has_consoles()
+            && let Some(lacks_read) = lacks_read
+        {
             for _ in 0..MAX_DRAWS {
                 if self.workload.changes_nothing(&request) == lacks_read {
                     break;

@@ -64,7 +64,7 @@ fn key_of(call: &Call) -> String {
 }
 
 fn may_have_written(call: &Call) -> bool {
-    call.written().is_some() && !matches!(call.outcome, CallOutcome::Refused(_))
+    call.possibly_written().is_some()
 }
 
 fn is_acknowledged_write(call: &Call) -> bool {

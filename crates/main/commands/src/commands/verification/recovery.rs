@@ -483,7 +483,7 @@ fn await_probe(
             // The last read may have begun just before the deadline.
             return Ok(completion.or(stale));
         }
-        stale = completion.filter(|_| is_stale);
+        stale = if is_stale { completion } else { None };
         wait(experiment, pauses.next(now, deadline))?;
         ticket = submit(experiment, client, operation.clone())?;
     }

@@ -148,8 +148,10 @@ fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut Workl
     let excuse_of = |server| server_excuse(experiment, run, server).or_else(|| adapter_excuse(experiment, run));
     let is_unproven = is_silence_unproven(experiment, run);
     let doubt_about = |client: &WorkloadClient| {
-        let unanswered = client.console.as_ref().filter(|_| !client.is_answered)?;
-        describe_misunderstanding(experiment, unanswered.node)
+        if client.is_answered {
+            return None;
+        }
+        describe_misunderstanding(experiment, client.console.as_ref()?.node)
     };
     let reason_of = |client| unproven_silence(experiment, client).or_else(|| doubt_about(client));
     let blocked: BTreeMap<_, _> =
