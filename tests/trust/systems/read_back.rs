@@ -65,6 +65,26 @@ fn every_server_that_serves_is_read() {
 
 #[needs(ptrace)]
 #[test]
+fn only_a_dump_with_all_writes_limits_the_reads_to_a_sample() {
+    let dump = "store=\"sh kv.sh {data} dump\"";
+    let run_hiding = |key: &str, option: &str, prelude: &str| {
+        let project = file_store();
+        project
+            .write("kv.sh", format!("test \"$2 $3\" != 'get {key}' || exit 0\n{prelude}\n{}", project.read("kv.sh")));
+        let writes: Vec<_> = (10..41).map(|number| format!("must put c1 k{number} 1\n")).collect();
+        let system = format!("{FILE_STORE} agreement eventual timeout=500ms {option}");
+        run(&project, &format!("{system}\ncluster servers=1 clients=1\n{}verify all\n", writes.concat()))
+    };
+    // The sample has every second key.
+    assert_says(&run_hiding("k11", dump, ""), 0, "all: holds");
+    assert_says(&run_hiding("k40", dump, ""), 1, "key `k40` has no value");
+    assert_says(&run_hiding("k11", "", ""), 1, "key `k11` has no value");
+    let omits_key = "test $2 != dump || rm -f $1/k11";
+    assert_says(&run_hiding("k11", dump, omits_key), 1, "key `k11` has no value");
+}
+
+#[needs(ptrace)]
+#[test]
 fn reading_back_leaves_clients_and_later_counts_alone() {
     let only_second_serves = "test $(hostname) = s2 || exit 1";
     let lines = "cluster servers=2 clients=1; must put c1 x 1; verify all; verify linearizable";

@@ -1,7 +1,7 @@
 //! The step of `verify all` that looks for lost writes: in the stores that servers show, and with reads at each server.
 //!
-//! A loss needs a read, because a server may show its keys and values in another form. Under a fault, only the servers
-//! that the fault leaves are examined, and a note names it.
+//! A loss needs a read, because a server may show its keys and values in another form. If all stores have all writes, only
+//! a sample of the keys is read. Under a fault, only the servers that the fault leaves are examined, and a note names it.
 //!
 //! Deliberately missing: the recovery, and the rule for final values, which is in `lost_writes.rs`.
 
@@ -34,6 +34,8 @@ const EQUAL_STORES: &str = "equal stores";
 const EVERY_SERVER: &str = "reads at every server";
 /// The time until the servers are examined for the second time. Each further pause is twice as long.
 const FIRST_PAUSE: Span = Span::milliseconds(50);
+/// The most keys that are read at servers whose stores have all writes.
+const MAX_SAMPLED_KEYS: usize = 16;
 
 /// Where in the run a `verify all` stands.
 #[derive(Clone, Copy)]
@@ -228,10 +230,12 @@ impl WriteSearch {
         reach: &Reach,
     ) -> Result<Option<Defect>, RunError> {
         let inspection = self.inspect(experiment, evidence, reach)?;
-        let read_defect = if can_read(experiment) {
-            self.read(experiment, evidence, occasion, reach)?
-        } else {
+        let read_defect = if !can_read(experiment) {
             Some(Defect::NoAccess(AccessGap::NoReadOffered))
+        } else if matches!(inspection, Inspection::Complete) {
+            self.sample().read(experiment, evidence, occasion, reach)?
+        } else {
+            self.read(experiment, evidence, occasion, reach)?
         };
         let has_served_read = || evidence.operations().iter().any(|it| it.written().is_none() && it.shows_state());
         Ok(match (read_defect, inspection) {
@@ -266,6 +270,16 @@ impl WriteSearch {
             }
             (defect, _) => defect,
         })
+    }
+
+    /// Returns the search for some of the keys, evenly spaced from the first to the last.
+    fn sample(&self) -> Self {
+        if self.keys.len() <= MAX_SAMPLED_KEYS {
+            return Self { keys: self.keys.clone() };
+        }
+        let last = self.keys.len() - 1;
+        let indexes = (0..MAX_SAMPLED_KEYS).map(|number| number * last / (MAX_SAMPLED_KEYS - 1));
+        Self { keys: indexes.map(|index| self.keys[index].clone()).collect() }
     }
 
     fn inspect(&self, experiment: &mut Experiment, evidence: &Evidence, reach: &Reach) -> Result<Inspection, RunError> {
