@@ -41,6 +41,14 @@ static void holes(void) {
     CHECK(status("sparse").st_blocks > 0 && status("sparse").st_blocks < 8192);
     posix_fallocate(new_file("allocated"), 0, 1 << 20);
     CHECK(status("allocated").st_blocks >= 2048);
+    fd = new_file("extended");
+    posix_fallocate(fd, 0, 1 << 20);
+    posix_fallocate(fd, 1 << 20, 1 << 20);
+    posix_fallocate(fd, 0, 100);
+    CHECK(status("extended").st_size == 2 << 20 && status("extended").st_blocks >= 4096);
+    ftruncate(fd, 0);
+    ftruncate(fd, 1 << 20);
+    CHECK(status("extended").st_blocks < 8);
 }
 
 static void mappings(void) {

@@ -151,6 +151,9 @@ impl Supervisor {
         if length == Some(0) {
             self.note_emptied(HostInode::of(metadata));
         }
+        if let Some(length) = length.filter(|length| *length <= metadata.len()) {
+            self.inodes.note_freed(metadata, length);
+        }
         let Some((disk, context)) = self.disk_with_context() else { return Ok(DiskChange::default()) };
         disk.begin_truncate(context, file, metadata, length)
     }

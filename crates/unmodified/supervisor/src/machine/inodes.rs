@@ -56,6 +56,8 @@ pub(super) struct Record {
     /// Its mount, if that is emulated and so has no device of its own.
     pub mount: Option<&'static Mount>,
     pub first_server_write: Option<ServerWrite>,
+    /// How many bytes at its start count as allocated, although the host may have holes there.
+    pub reserved_bytes: u64,
 }
 
 /// All files that a node has looked at or changed.
@@ -189,7 +191,7 @@ impl Inodes {
         changed.retain(|key| self.mount_of(*key).is_persistent());
         let Some(journal) = &mut self.journal else { return };
         journal.append(changed.into_iter().filter_map(|key| {
-            let Record { number, times, is_deleted, first_server_write, .. } = self.records[&key];
+            let Record { number, times, is_deleted, first_server_write, reserved_bytes, .. } = self.records[&key];
             let FileTimes { access, modify, change, birth } = times?;
             let number = number.filter(|number| *number < FIRST_NAMED_NUMBER).unwrap_or(0);
             let times = [access, modify, change, birth];
@@ -202,6 +204,7 @@ impl Inodes {
                 author: author_id(self.node),
                 first_server_write: first_server_write.map_or(0, |write| write.incarnation + 1),
                 host_birth: first_server_write.map_or(0, |write| write.host_birth),
+                reserved_bytes,
             })
         }));
     }
@@ -223,6 +226,7 @@ impl Inodes {
                     record.first_server_write = None;
                 }
                 record.is_deleted = entry.is_deleted != 0;
+                record.reserved_bytes = entry.reserved_bytes;
                 let named = record.number.filter(|number| *number >= FIRST_NAMED_NUMBER);
                 record.number = (entry.number != 0).then_some(entry.number).or(named);
             }

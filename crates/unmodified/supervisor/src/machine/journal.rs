@@ -29,6 +29,8 @@ plain_structs! {
         pub first_server_write: u64,
         /// The real birth time of the file that it wrote.
         pub host_birth: u64,
+        /// How many bytes at its start count as allocated.
+        pub reserved_bytes: u64,
     }
 }
 

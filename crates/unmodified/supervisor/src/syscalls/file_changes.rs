@@ -2,7 +2,6 @@
 //! notes the new file times.
 
 use std::fs::Metadata;
-use std::path::Path;
 
 use nix::libc;
 use rustix::io::Errno;
@@ -192,42 +191,56 @@ fn link_or_rename(
 }
 
 pub fn truncate(supervisor: &mut Supervisor, call: &Syscall, path: CwdPath, length: u64) -> Handled {
-    resize(supervisor, call, Target::Path(path.0, LastLink::Follow), |supervisor, path, file| {
-        supervisor.begin_truncate(path, file, Some(length))
-    })
+    resize(supervisor, call, Target::Path(path.0, LastLink::Follow), length)
 }
 
 pub fn ftruncate(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, length: u64) -> Handled {
-    resize(supervisor, call, Target::Open(fd), |supervisor, path, file| {
-        supervisor.begin_truncate(path, file, Some(length))
-    })
+    resize(supervisor, call, Target::Open(fd), length)
 }
 
-pub fn fallocate(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, mode: i32, start: u64, length: u64) -> Handled {
-    resize(supervisor, call, Target::Open(fd), |supervisor, path, file| {
-        supervisor.begin_allocate(path, file, mode, start, length)
-    })
-}
-
-/// Lets the kernel resize a file, after `begin` has told the disk.
-fn resize(
-    supervisor: &mut Supervisor,
-    call: &Syscall,
-    target: Target,
-    begin: impl FnOnce(&mut Supervisor, &Path, &Metadata) -> Result<DiskChange, Errno>,
-) -> Handled {
+/// Lets the kernel resize a file, after telling the disk.
+fn resize(supervisor: &mut Supervisor, call: &Syscall, target: Target, length: u64) -> Handled {
     let (path, rewritten) = resolve(supervisor, call, target)?;
     if supervisor.is_output_at(call.tid, &path.for_supervisor) {
         // The program takes it for a regular file, so it would not expect an error.
         return Ok(Return(0));
     }
     let Ok(file) = path.metadata() else { return rewrite(rewritten) };
-    let change = begin(supervisor, &path.for_supervisor, &file)?;
+    let change = supervisor.begin_truncate(&path.for_supervisor, &file, Some(length))?;
     on_success(rewritten, move |supervisor, result| {
-        supervisor.finish_change(change);
-        supervisor.note_changed(&file, |times, date| times.modify = date);
+        finish_resize(supervisor, change, &file);
         Ok(result)
     })
+}
+
+pub fn fallocate(supervisor: &mut Supervisor, call: &Syscall, fd: Fd, mode: i32, start: u64, length: u64) -> Handled {
+    let (path, mut rewritten) = resolve(supervisor, call, Target::Open(fd))?;
+    if supervisor.is_output_at(call.tid, &path.for_supervisor) {
+        return Ok(Return(0));
+    }
+    let Ok(file) = path.metadata() else { return rewrite(rewritten) };
+    let change = supervisor.begin_allocate(&path.for_supervisor, &file, mode, start, length)?;
+    let end = start.saturating_add(length);
+    let only_reserves =
+        mode & !libc::FALLOC_FL_KEEP_SIZE == 0 && file.is_file() && length > 0 && i64::try_from(end).is_ok();
+    if only_reserves {
+        // The last byte alone gives the same length and the same errors.
+        rewritten = rewritten.with_arg(2, end - 1).with_arg(3, 1);
+    }
+    on_success(rewritten, move |supervisor, result| {
+        finish_resize(supervisor, change, &file);
+        if only_reserves {
+            supervisor.inodes.note_reserved(&path.for_supervisor, &file, start..end);
+        } else if mode & libc::FALLOC_FL_ZERO_RANGE == 0 {
+            supervisor.inodes.note_freed(&file, start);
+        }
+        Ok(result)
+    })
+}
+
+fn finish_resize(supervisor: &mut Supervisor, change: DiskChange, before: &Metadata) {
+    supervisor.finish_change(change);
+    supervisor.note_changed(before, |times, date| times.modify = date);
 }
 
 /// `chmod` and `chown`.

@@ -21,7 +21,7 @@ use crate::line_buffering::PSEUDOTERMINAL;
 use crate::machine::inodes::{FileTimes, number_of_name};
 use crate::machine::mounts::{Mount, ROOT};
 use crate::machine::paths::{HostPath, LastLink, PathArg, PathTarget};
-use crate::machine::sparse_files::{SECTOR_BYTES, sparse_bytes};
+use crate::machine::sparse_files::SECTOR_BYTES;
 use crate::machine::virtual_files::{Content, VirtualFile};
 use crate::memory::UserMemory;
 use crate::namespaces::user::set_ids;
@@ -372,8 +372,8 @@ pub fn status_of_virtual(supervisor: &Supervisor, file: &VirtualFile) -> FileSta
 }
 
 fn status_at(supervisor: &mut Supervisor, tid: Tid, path: &HostPath, file: &Metadata) -> FileStatus {
-    let sparse_bytes = sparse_bytes(&path.for_supervisor, file);
     let status = status_of(supervisor, file, || path.file_name());
+    let sparse_bytes = supervisor.inodes.sparse_bytes(&path.for_supervisor, file);
     let is_virtual = supervisor.substitutes.find(file).is_some();
     let owner = if is_virtual { status.owner } else { supervisor.emulated_owner(tid).unwrap_or(status.owner) };
     FileStatus { owner, sparse_bytes, ..status }
