@@ -1,9 +1,9 @@
 //! The hosts file with which nodes find each other, and the addresses of services outside.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use splitbrain_container::{AdapterCommands, GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
 use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
@@ -58,11 +58,11 @@ impl HostsFile {
             fixed_modes::create_dir_all(directory)?;
         }
         // The file is overwritten and not replaced, because it is mounted in each node.
-        fixed_modes::write(&self.path, &self.text())?;
+        update(&self.path, &self.text())?;
         // These are mounted as well. They are where splitbrain-container looks for them.
-        fixed_modes::write(&self.path.with_file_name("resolv.conf"), RESOLV_CONF)?;
-        fixed_modes::write(&self.path.with_file_name("nsswitch.conf"), NSSWITCH_CONF)?;
-        fixed_modes::write(&self.path.with_file_name("gai.conf"), GAI_CONF)
+        update(&self.path.with_file_name("resolv.conf"), RESOLV_CONF)?;
+        update(&self.path.with_file_name("nsswitch.conf"), NSSWITCH_CONF)?;
+        update(&self.path.with_file_name("gai.conf"), GAI_CONF)
     }
 
     fn text(&self) -> String {
@@ -165,6 +165,12 @@ impl HostsFile {
     fn address_of(&self) -> fn(NodeName) -> Ipv4Addr {
         if self.is_localhost { |_| Ipv4Addr::LOCALHOST } else { address_of }
     }
+}
+
+/// Writes a file, unless it has this text already. Each start of a node gets here, and ext4 sends an overwritten file to
+/// the disk at once.
+fn update(path: &Path, text: &str) -> io::Result<()> {
+    if fs::read(path).is_ok_and(|old| old == text.as_bytes()) { Ok(()) } else { fixed_modes::write(path, text) }
 }
 
 /// Returns the address for a host outside. It is in the loopback network of each node, where a relay listens.

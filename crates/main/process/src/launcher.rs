@@ -135,7 +135,7 @@ impl Launcher {
         }
         command
             .args(self.confining_command(Runtime::SupervisedSockets)?.into_iter().map(|word| private.for_helper(word)));
-        command.args(SUPERVISOR_COMMAND).args(words.iter().map(|word| private.renamed(word)));
+        command.envs(SMALL_ALLOCATOR).args(SUPERVISOR_COMMAND).args(words.iter().map(|word| private.renamed(word)));
         command.envs(variables.iter().map(|(name, value)| (name, private.renamed(value))));
         let config = self.supervisor_config(Some(network), &mut command)?;
         let config = encode_config(&private.applied_to(config));
@@ -313,7 +313,7 @@ impl Launcher {
         command.args(self.confining_command(runtime)?);
         let words = program.iter().map(|word| fill_in_with_sums(word, self.name));
         if runtime == Runtime::Supervised {
-            command.args(SUPERVISOR_COMMAND).args(words);
+            command.envs(SMALL_ALLOCATOR).args(SUPERVISOR_COMMAND).args(words);
             diagnostic_log::pass_to(&mut command);
             let guard = encode_config(&GuardConfig::new(Guarded::Helper));
             let mut config = self.supervisor_config(None, &mut command)?;

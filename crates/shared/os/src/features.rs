@@ -2,9 +2,10 @@
 //!
 //! Each feature is probed at most once by a process, when it is first needed. A probe does the real thing, because
 //! seccomp profiles and security modules cannot be queried. It runs in a child, `master node probe NUMBER`.
+//! Processes that are started alike, such as the runs of `master test`, can [share](share_probes_in) their results.
 
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 use std::{env, fs, io};
@@ -27,6 +28,9 @@ const PTRACE_SCOPE: &str = "kernel.yama.ptrace_scope";
 /// For each feature that has been probed, why the host lacks it.
 static REFUSALS: [OnceLock<Option<String>>; HostFeature::ALL.len()] =
     [const { OnceLock::new() }; HostFeature::ALL.len()];
+
+/// The directory with an empty file for each feature that this process or a sibling has found.
+static SHARED_PROBES: OnceLock<PathBuf> = OnceLock::new();
 
 /// Something that only some hosts allow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,6 +92,20 @@ impl HostFeature {
         if let Some(obstacle) = linux_obstacle() {
             return Some(cause_of(obstacle));
         }
+        let mark = SHARED_PROBES.get().map(|directory| directory.join(format!("host-has-{self:?}")));
+        if mark.as_deref().is_some_and(Path::exists) {
+            return None;
+        }
+        let refusal = self.probe_in_child(master);
+        // A refusal is not shared, because its cause may pass, such as a limit on processes.
+        if let (None, Some(mark)) = (&refusal, mark) {
+            // After an error, the next process probes for itself.
+            let _ = fs::write(mark, "");
+        }
+        refusal
+    }
+
+    fn probe_in_child(self, master: &Path) -> Option<String> {
         splitbrain_sys::leave_tracee_mode();
         let mut command = Command::new(master);
         let own_pid = std::process::id().to_string();
@@ -194,6 +212,12 @@ impl HostFeature {
             }
         }
     }
+}
+
+/// Lets this process skip the probes that have succeeded in others with the same directory. All of them must have the
+/// same user, limits and confinement. Only the first call has an effect.
+pub fn share_probes_in(directory: &Path) {
+    SHARED_PROBES.get_or_init(|| directory.to_owned());
 }
 
 /// Returns whether the user has accepted that the host may lack [`HostFeature::FixedAddresses`].

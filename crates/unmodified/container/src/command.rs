@@ -9,7 +9,7 @@ use std::{env, io};
 use splitbrain_os::platform::platform;
 
 /// Environment variables that keep the allocator of splitbrain's own small processes from reserving much memory, so
-/// that they start sooner. Guards do not get them, because programs of users would inherit them.
+/// that they start sooner. A guard gets them only if it starts a supervisor, which removes them for its programs.
 pub const SMALL_ALLOCATOR: [(&str, &str); 2] = [("MIMALLOC_ALLOW_THP", "0"), ("MIMALLOC_ARENA_RESERVE", "65536")];
 
 /// The variable of a supervisor's environment that limits a turn of a thread to so many seconds of CPU time. Unlike

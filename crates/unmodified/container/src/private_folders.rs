@@ -9,6 +9,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use rustix::process::geteuid;
 use splitbrain_os::fixed_modes;
 
 use crate::node_user::HOME_FOLDER;
@@ -45,6 +46,10 @@ impl RunSkeleton {
         while let Some(directory) = unread.pop() {
             // What this user may not read stays hidden.
             for entry in fs::read_dir(run.join(&directory)).into_iter().flatten().flatten() {
+                // The listing has the types, so the thousands of files of udev cost no syscall.
+                if !entry.file_type().is_ok_and(|kind| kind.is_dir() || kind.is_symlink()) {
+                    continue;
+                }
                 let Ok(metadata) = entry.metadata() else { continue };
                 let path = directory.join(entry.file_name());
                 if metadata.is_dir() && Some(metadata.dev()) == device {
@@ -66,10 +71,12 @@ impl RunSkeleton {
                 None => {}
             }
         }
+        // An ordinary user cannot give directories away, and owns all of them.
+        let keeps_owners = keeps_owners && geteuid().is_root();
         // Permissions are set last, because nothing can be created in a directory that is read-only.
         for (path, metadata, _) in self.0.iter().filter(|(_, metadata, _)| metadata.is_dir()) {
             if keeps_owners {
-                // An ordinary user cannot give directories away, and owns all of them.
+                // This fails if the owner has no id in this user namespace.
                 let _ = chown(run.join(path), Some(metadata.uid()), Some(metadata.gid()));
             }
             fs::set_permissions(run.join(path), Permissions::from_mode(metadata.mode()))?;

@@ -14,8 +14,8 @@ use nix::sys::signal::{SigSet, Signal, raise};
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, setpgid};
 use rustix::thread::CapabilitySet;
 use splitbrain_container::{
-    Executable, SERVER_CAPABILITIES, TURN_SECONDS, escape_variable, helper_command, keep_capabilities,
-    program_variable, restrict_socket_families_of_tracee, unescape_variables,
+    Executable, SERVER_CAPABILITIES, SMALL_ALLOCATOR, TURN_SECONDS, escape_variable, helper_command, keep_capabilities,
+    program_variable, unescape_variables,
 };
 use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_os::diagnostic_log;
@@ -93,6 +93,9 @@ pub fn exec_traced(profile: Profile, argv: &[String], variables: &[Variable]) ->
     let executable = Executable { words: argv, is_foreign: profile.is_foreign };
     become_tracee(profile)?;
     Err(executable.exec(|command| {
+        for (variable, _) in SMALL_ALLOCATOR {
+            command.env_remove(variable);
+        }
         unescape_variables(command.env_remove(TURN_SECONDS).env_remove(diagnostic_log::INHERITED));
         command.envs(variables.iter().cloned());
         let mut defaults = Vec::from(ASSERTION_VARIABLES);
@@ -119,9 +122,6 @@ fn become_tracee(profile: Profile) -> io::Result<()> {
     let _ = nix::sys::prctl::set_thp_disable(true);
     Limits::default().apply_to_this_process()?;
     keep_capabilities(if profile.is_ordinary_user { CapabilitySet::empty() } else { SERVER_CAPABILITIES })?;
-    if profile.has_network {
-        restrict_socket_families_of_tracee()?;
-    }
     set_inherited_traps()?;
     install_filter(profile)
 }

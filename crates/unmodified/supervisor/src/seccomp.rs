@@ -7,6 +7,7 @@ use std::io;
 
 use nix::libc;
 use seccompiler::{BpfProgram, apply_filter, sock_filter};
+use splitbrain_container::{CONFINED_FAMILIES, X32_SYSCALL_BIT};
 use splitbrain_sys::syscall_hook::{PASS_MARK, PASSED_SYSCALLS};
 
 use crate::arch::AUDIT_ARCH;
@@ -41,9 +42,15 @@ fn compile(profile: Profile) -> BpfProgram {
         if profile.has_network && PASSED_SYSCALLS.contains(&number) {
             code = unless_marked_by_hook(&code);
         }
+        if profile.has_network && [libc::SYS_socket, libc::SYS_socketpair].contains(&number) {
+            code = if_family_is_confined(&code);
+        }
         if ranges.last().is_none_or(|(_, last)| *last != code) {
             ranges.push((number as u32, code));
         }
+    }
+    if profile.has_network {
+        ranges.push((X32_SYSCALL_BIT, vec![refuse(libc::ENOSYS)]));
     }
     let check_abi = [load(ABI), jump(libc::BPF_JEQ, AUDIT_ARCH, [1, 0]), give(libc::SECCOMP_RET_KILL_PROCESS)];
     [&check_abi[..], &[load(NUMBER)], &search(&ranges)].concat()
@@ -68,6 +75,16 @@ fn unless_marked_by_hook(code: &[sock_filter]) -> BpfProgram {
     [&[upper_half_of_fd, jump(libc::BPF_JEQ, PASS_MARK, [0, 1]), give(libc::SECCOMP_RET_ALLOW)], code].concat()
 }
 
+/// Refuses the socket families that could reach beyond the node, such as `AF_VSOCK`.
+fn if_family_is_confined(code: &[sock_filter]) -> BpfProgram {
+    let mut check = vec![refuse(libc::EAFNOSUPPORT)];
+    for family in CONFINED_FAMILIES {
+        let skip = u8::try_from(check.len()).expect("there are few families");
+        check.insert(0, jump(libc::BPF_JEQ, family.cast_unsigned(), [skip, 0]));
+    }
+    [&[load(ARGUMENTS)][..], &check, code].concat()
+}
+
 fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
     match class {
         Some(Class::Namespaced(_)) if profile.emulates_namespaces || profile.emulates_ids => {
@@ -76,9 +93,7 @@ fn code_for(class: Option<&Class>, profile: Profile) -> BpfProgram {
         Some(Class::Pass | Class::Namespaced(_)) => vec![give(libc::SECCOMP_RET_ALLOW)],
         Some(Class::Skip) => vec![give(libc::SECCOMP_RET_ERRNO)],
         Some(Class::Deny(_)) if profile.notes_refusals => code_for_trap(&Trap::Always, profile),
-        Some(Class::Refuse(errno) | Class::Deny(errno)) => {
-            vec![give(libc::SECCOMP_RET_ERRNO | errno.raw_os_error().cast_unsigned())]
-        }
+        Some(Class::Refuse(errno) | Class::Deny(errno)) => vec![refuse(errno.raw_os_error())],
         Some(Class::Observed(_)) => code_for_trap(&Trap::Always, profile),
         Some(Class::Emulate { trap, .. }) => code_for_trap(trap, profile),
         None => code_for_trap(&Trap::Always, profile),
@@ -112,6 +127,10 @@ fn jump(comparison: u32, value: u32, [if_true, if_false]: [u8; 2]) -> sock_filte
 
 fn load(offset: u32) -> sock_filter {
     instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, offset)
+}
+
+fn refuse(errno: i32) -> sock_filter {
+    give(libc::SECCOMP_RET_ERRNO | errno.cast_unsigned())
 }
 
 fn give(action: u32) -> sock_filter {
@@ -172,7 +191,7 @@ mod tests {
 
     #[test]
     fn every_number_gets_the_action_of_its_class() {
-        let filter = compile(WITH_NETWORK);
+        let filter = compile(WITHOUT_NETWORK);
         for number in (0..1_024).chain([0x4000_0000, -1]) {
             let expected = match class_of(number) {
                 Some(Class::Pass | Class::Namespaced(_)) => SECCOMP_RET_ALLOW,
@@ -185,6 +204,21 @@ mod tests {
             };
             assert_eq!(run(&filter, number, [0; 6]), expected, "syscall {number}");
         }
+    }
+
+    #[test]
+    fn a_node_with_a_network_gets_only_confined_sockets() {
+        let filter = compile(WITH_NETWORK);
+        let action = |number, family: i32| run(&filter, number, [family as u64, 0, 0, 0, 0, 0]);
+        for family in CONFINED_FAMILIES {
+            assert_eq!(action(libc::SYS_socket, family), SECCOMP_RET_TRACE);
+            assert_eq!(action(libc::SYS_socketpair, family), SECCOMP_RET_ALLOW);
+        }
+        for number in [libc::SYS_socket, libc::SYS_socketpair] {
+            assert_eq!(action(number, libc::AF_VSOCK), refuse(libc::EAFNOSUPPORT).k);
+            assert_eq!(action(number | i64::from(X32_SYSCALL_BIT), libc::AF_INET), refuse(libc::ENOSYS).k);
+        }
+        assert_ne!(action(libc::SYS_io_uring_setup, 1), SECCOMP_RET_ALLOW);
     }
 
     #[test]

@@ -27,6 +27,9 @@ impl Supervisor {
         let (mut next, start) = (Some(first), self.run_queue.cost);
         log::trace!(target: SCHEDULER, "thread {} runs", self.tasks.log_id(tid));
         self.begin_turn_in_loop(tid);
+        if let Some(network) = &mut self.network {
+            network.may_have_late_output |= self.tasks.process_of(tid).command.is_some();
+        }
         while let Some(resume) = next
             && !self.has_lost_power()
         {

@@ -20,6 +20,7 @@ use splitbrain_core::finding::{Finding, VerdictPolicy};
 use splitbrain_core::trace::{ConnectionCounts, Observer, Sink, TakenSnapshots, TraceHash};
 use splitbrain_golden::{Mode, RunReporter, SystemFile, UNANSWERED};
 use splitbrain_orchestrator::{Interruption, RunError};
+use splitbrain_os::features::share_probes_in;
 use splitbrain_os::whole_file::may_be_replaced;
 use splitbrain_process::ResidentNodes;
 use splitbrain_protocols::Protocol;
@@ -54,6 +55,10 @@ pub struct ResidentMaster {
 pub fn run_in(arguments: &RunArguments, resident: Option<&ResidentMaster>) -> Result<Verdict, ToolError> {
     let Some(directory) = &arguments.for_test else { return run_source(arguments, None, resident) };
     let reporter = RunReporter::open(directory)?;
+    // The directories of all runs of one `master test` have the same temporary parent.
+    if let Some(parent) = directory.parent() {
+        share_probes_in(parent);
+    }
     let result = run_source(arguments, Some(&reporter), resident);
     if let Err(error) = &result
         && let Err(failure) = reporter.report_error(error)

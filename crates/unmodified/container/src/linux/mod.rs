@@ -48,4 +48,4 @@ pub use sandbox::{
     ExceededLimit, LandlockOptions, NOBODY, ResourceLimits, SYSTEM_FOLDERS, Sandbox, SandboxFolders, SandboxIsolation,
     SandboxReport, enter_own_mounts, holds_more_than, is_disk_full, limit_folder, probe_landlock, run_in_sandbox,
 };
-pub use socket_filter::{restrict_socket_families, restrict_socket_families_of_tracee};
+pub use socket_filter::{CONFINED_FAMILIES, X32_SYSCALL_BIT, restrict_socket_families};

@@ -63,6 +63,7 @@ impl Network {
         self.report(SupervisorEvent::CommandExited { number: id, exit });
         // The stderr of an adapter has gone to the log from its start.
         self.late_output.entry(id).or_insert_with(|| LateOutput::after(files));
+        self.may_have_late_output = true;
         self.adapters.on_exit(id, code);
         self.finish_request(id, code);
 
@@ -78,7 +79,7 @@ impl Network {
 
     /// Logs what background processes have written since their command exited.
     pub fn log_late_output(&mut self, tasks: &Tasks) -> io::Result<()> {
-        if self.late_output.is_empty() {
+        if !std::mem::take(&mut self.may_have_late_output) {
             return Ok(());
         }
         for output in self.late_output.values_mut() {

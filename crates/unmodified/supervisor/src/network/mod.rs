@@ -90,6 +90,8 @@ pub struct Network {
     commands: BTreeMap<Pid, u64>,
     /// The output of processes that commands have left in the background, by command.
     late_output: BTreeMap<u64, LateOutput>,
+    /// Whether a process of a command has run since that output was last logged.
+    pub may_have_late_output: bool,
     requests: Requests,
     adapters: Adapters,
     /// Present while `drive` runs a test on this node.
@@ -126,6 +128,7 @@ impl Network {
             sent: Vec::new(),
             commands: BTreeMap::new(),
             late_output: BTreeMap::new(),
+            may_have_late_output: false,
             requests,
             adapters,
             endpoint: None,
