@@ -83,6 +83,7 @@ static void replicate(int type, const Record *records, int count) {
     Message message = header(type);
     message.id = ++sequence;
     message.count = count;
+    if (bug("latest-date-wins")) message.value = clock_ms(CLOCK_REALTIME);
     post(other(self), message, records);
 }
 
@@ -97,11 +98,20 @@ static void adopt_view(Message message) {
     else replicate(COPY, table.at, table.count);
 }
 
+// A register does not use its field `expected`, which holds the date of its last update here.
+static void apply_if_later(Record operation, int64_t date_ms) {
+    Record *found = lookup(operation.key);
+    if (found && date_ms < found->expected) return;
+    if (apply(operation).status == DONE && operation.kind != GET) lookup(operation.key)->expected = date_ms;
+}
+
 static void store(int from, Message message, const Record *records) {
     if (message.type == COPY) {
         say("installing a copy of %d keys", message.count);
         load_table(records, message.count);
         checkpoint();
+    } else if (bug("latest-date-wins")) {
+        apply_if_later(records[0], message.value);
     } else {
         apply(records[0]);
     }

@@ -52,6 +52,7 @@ bool try_replace_file(const char *name, Record mark, Records records, bool sync)
     bool saved = write_records(fd, &mark, 1) && write_records(fd, records.at, records.count) && !(sync && fsync(fd));
     close(fd);
     if (!saved || (!in_place && rename(temporary, name))) return false;
+    if (bug("rename-unsynced")) return true;
     int directory = open(".", O_RDONLY);
     if (fsync(directory)) die("cannot sync the directory: %m");
     close(directory);

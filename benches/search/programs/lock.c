@@ -125,8 +125,16 @@ void on_message(int from, Message message, const Record *records) {
     else if (message.type == ACCESSED) note_access(message);
 }
 
+// Whether the request reads the key whose write is waiting for the store.
+static bool reads_pending_write(Record operation) {
+    Record pending = queue[0].operation;
+    return access_id && pending.kind == SET && operation.kind == GET && operation.key == pending.key;
+}
+
 void on_request(Request request) {
     if (route != self) forward(route, request);
+    else if (bug("reads-unstored-write") && reads_pending_write(request.operation) && lease_clock_ms() < expiry_ms)
+        answer(request, (Result){DONE, queue[0].operation.value});
     else if (queued == MAX_QUEUE) reject(request);
     else queue[queued++] = request;
 }

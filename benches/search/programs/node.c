@@ -27,6 +27,7 @@ typedef struct {
     int dials;
     bool greeted, waiting;
     Request request;
+    int forwarded_to; // The peer that has the request, or 0.
 } Connection;
 
 int self;
@@ -69,6 +70,9 @@ static void consume(Buffer *buffer, size_t size) {
 void disconnect(int slot) {
     Connection *connection = &connections[slot];
     if (connection->greeted) say("lost the link to server %d", slot);
+    if (connection->greeted && bug("lost-link-invites-retry"))
+        for (Connection *client = connections + FIRST_CLIENT; client < connections + slots; client++)
+            if (client->waiting && client->forwarded_to == slot) reject(client->request);
     if (connection->fd) close(connection->fd);
     if (connection->waiting) in_flight--;
     if (slot >= FIRST_CLIENT || !bug("keeps-partial-message")) connection->input.size = 0;
@@ -112,8 +116,10 @@ void answer(Request request, Result result) {
 void reject(Request request) { answer(request, (Result){REJECTED, 0}); }
 
 void forward(int peer, Request request) {
-    if (request.origin != self || !connected(peer)) reject(request);
-    else post(peer, (Message){FORWARD, .count = 1, .id = request.id}, &request.operation);
+    if (request.origin != self || !connected(peer)) return reject(request);
+    post(peer, (Message){FORWARD, .count = 1, .id = request.id}, &request.operation);
+    for (Connection *client = connections + FIRST_CLIENT; client < connections + slots; client++)
+        if (client->request.id == request.id) client->forwarded_to = peer;
 }
 
 static void parse_request(int slot) {
@@ -133,6 +139,7 @@ static void parse_request(int slot) {
     if (count == 3) operation = (Record){SET, .key = words[1], .value = words[2]};
     client->request = (Request){self, bug("reuses-request-ids") ? slot : unique_id(), operation};
     client->waiting = true;
+    client->forwarded_to = 0;
     client->deadline_ms = now_ms + REQUEST_TIMEOUT_MS;
     if (++in_flight > MAX_IN_FLIGHT) reject(client->request);
     else on_request(client->request);
@@ -185,7 +192,8 @@ static void flush(void) {
     for (int slot = 1; slot < slots; slot++) {
         Buffer *output = &connections[slot].output;
         if (!output->size) continue;
-        ssize_t size = send(connections[slot].fd, output->bytes, output->size, MSG_NOSIGNAL);
+        int flags = bug("dies-of-sigpipe") ? 0 : MSG_NOSIGNAL;
+        ssize_t size = send(connections[slot].fd, output->bytes, output->size, flags);
         if (size >= 0) consume(output, size);
         else if (errno != EAGAIN || output->size > MAX_BUFFER) disconnect(slot);
     }

@@ -40,8 +40,10 @@ static void save_vote(void) {
 
 // An entry replaces all entries from its index on, in memory and when the log is replayed.
 static void place(Record record) {
+    int old_count = entries.count;
     entries.count = record.index - base.index - 1;
     push(&entries, record);
+    if (bug("keeps-conflicting-tail")) entries.count = MAX(entries.count, old_count);
 }
 
 static void store(const Record *records, int count) {
@@ -124,7 +126,7 @@ static void become_leader(void) {
 }
 
 static void consider_vote(int from, Message message) {
-    int log_term = entry(last_index())->term;
+    int log_term = bug("votes-by-log-length") ? message.log_term : entry(last_index())->term;
     if (message.log_term < log_term || (message.log_term == log_term && message.index < last_index())) return;
     if (message.type == PREVOTE) {
         bool has_leader = role == LEADER || (leader && now_ms < contact_ms + ELECTION_MS);
@@ -230,12 +232,33 @@ void on_message(int from, Message message, const Record *records) {
     else if (message.type == APPENDED && role == LEADER) note_progress(from, message);
 }
 
+// Sends the entry to the followers while it is written to the local log.
+static void propose_in_parallel(Request request) {
+    Record record = request.operation;
+    record.index = last_index() + 1;
+    record.term = term;
+    place(record);
+    EACH_PEER(peer) replicate(peer);
+    if (try_append_log(&record, 1)) {
+        unsynced = true;
+        heartbeat_ms = now_ms;
+        waiting[waiting_count++] = (Waiting){request, .index = record.index};
+        return;
+    }
+    say("cannot append to the log: %m");
+    entries.count--;
+    EACH_PEER(peer) progress[peer].next = MIN(progress[peer].next, record.index);
+    answer(request, (Result){UNKNOWN, 0});
+}
+
 void on_request(Request request) {
     if (role != LEADER) return forward(leader, request);
     if (waiting_count == MAX_WAITING) return reject(request);
     if (request.operation.kind == GET) {
         waiting[waiting_count++] = (Waiting){request, .round = bug("reads-without-quorum") ? 0 : sent_round + 1};
         heartbeat_ms = now_ms;
+    } else if (bug("reuses-failed-index")) {
+        propose_in_parallel(request);
     } else {
         propose(request.operation);
         waiting[waiting_count++] = (Waiting){request, .index = last_index()};
@@ -274,6 +297,7 @@ void on_start(void) {
     base = log.at[0];
     if (base.index > snapshot.at[0].index) die("the log begins at index %d, after the snapshot", base.index);
     for (int i = 1; i < log.count; i++) place(log.at[i]);
+    if (last_index() < snapshot.at[0].index && bug("log-must-reach-snapshot")) die("the log ends before the snapshot");
     load_table(snapshot.at, snapshot.count);
     compact(snapshot.at[0]);
     say("recovered term %d and index %d", term, last_index());
@@ -285,4 +309,10 @@ void on_connect(int peer) {
     if (role == LEADER) replicate(peer);
 }
 
-void on_stop(void) { step_down(); }
+void on_stop(void) {
+    step_down();
+    if (bug("purges-log-at-shutdown")) {
+        take_snapshot();
+        rewrite_log(base, (Records){0});
+    }
+}
