@@ -2,7 +2,7 @@
 //
 // The server with the lower id dials, and sends nothing until it is greeted. An abandoned connection that is accepted
 // late therefore delivers no old message. Silent links are replaced, so recovery does not wait for TCP's backoff.
-// Deliberately missing: pipelined requests, and Lua. The gateway's commands differ in their number of words.
+// Deliberately missing: pipelined requests, and Lua. A script of six words is a CAS, and one of four is a GET.
 #include "node.h"
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
@@ -127,15 +127,21 @@ static void parse_request(int slot) {
     int count = atoi(client->input.bytes + 1);
     if (client->waiting || count < 0 || count > MAX_WORDS) return disconnect(slot);
     int64_t words[MAX_WORDS] = {0};
-    char *line = client->input.bytes;
+    char *line = client->input.bytes, *name = "";
     for (int i = 0; i <= 2 * count; i++) {
+        if (i == 2) name = line;
         if (i && i % 2 == 0) words[i / 2 - 1] = atoll(line);
         line = strchr(line, '\n');
         if (!line) return;
         line++;
     }
+    bool is_get = !strncmp(name, "GET\r", 4);
+    bool is_known = is_get || !strncmp(name, "SET\r", 4) || !strncmp(name, "EVAL\r", 5);
     consume(&client->input, line - client->input.bytes);
+    static const char UNKNOWN_COMMAND[] = "-ERR unknown command\r\n";
+    if (!is_known) return extend(&client->output, UNKNOWN_COMMAND, strlen(UNKNOWN_COMMAND));
     Record operation = {count == 4 ? GET : CAS, .key = words[3], .expected = words[4], .value = words[5]};
+    if (is_get) operation = (Record){GET, .key = words[1]};
     if (count == 3) operation = (Record){SET, .key = words[1], .value = words[2]};
     client->request = (Request){self, bug("reuses-request-ids") ? slot : unique_id(), operation};
     client->waiting = true;
