@@ -17,7 +17,7 @@ from pathlib import Path
 
 from suites import NO_BUG, Applications, Stores, Suite, Variant
 
-POLL_SECONDS = 0.2
+POLL_SECONDS = 0.05
 EXIT_SECONDS = 3
 UNDECIDED = 5
 
@@ -34,11 +34,11 @@ def variants(suite: Suite, group: str) -> list[Variant]:
     if group == "correct":
         return [Variant(program, program) for program in suite.programs]
     if group == "proofs":
-        return variants(suite, "tuning") + variants(suite, "held-out")
+        return [each for name in suite.sets for each in variants(suite, name)]
     result = []
     bugs = tomllib.loads((suite.directory / f"{group}.toml").read_text())
     for number, (switch, bug) in enumerate(bugs.items(), 1):
-        name = switch if group == "tuning" else f"held-out-{number}"
+        name = switch if group == "tuning" else f"{group}-{number}"
         result.append(Variant(name, bug["program"], switch, bug["proof"]))
     return result
 
@@ -130,7 +130,7 @@ def parse_options() -> tuple[argparse.Namespace, Suite, list[Variant]]:
     parser.add_argument("--master", required=True, type=os.path.abspath, metavar="PATH")
     parser.add_argument("--suite", choices=["stores", "applications"], default="stores")
     parser.add_argument("--old-syntax", action="store_true", help="write scripts that release 71b86b39 accepts")
-    parser.add_argument("--set", choices=["tuning", "held-out", "correct", "proofs"], default="tuning")
+    parser.add_argument("--set", choices=["tuning", "held-out", "unseen", "correct", "proofs"], default="tuning")
     parser.add_argument("--only", metavar="NAME,...", help="bugs or programs")
     parser.add_argument("--cpu-seconds", type=float, help="the budget of each search (40, or 120 for applications)")
     parser.add_argument("--seeds", default="1..100000", metavar="A..B", help="not used with --calls")

@@ -21,6 +21,7 @@ class Variant:
 class Stores:
     directory = HERE
     programs = ("raft", "backup", "lock")
+    sets = ("tuning", "held-out", "unseen")
     cpu_seconds = 40
 
     def prepare(self, programs: set[str], work: Path) -> None:
@@ -43,6 +44,7 @@ class Stores:
 class Applications:
     directory = HERE / "applications"
     programs = ("shop", "ledger")
+    sets = ("tuning", "held-out")
     cpu_seconds = 120
 
     def __init__(self, master: str, old_syntax: bool) -> None:

@@ -35,6 +35,7 @@ pub enum VictimFault {
 
 #[allow(missing_docs, reason = "each has a summary")]
 impl InterceptFault {
+    /// All faults, the milder ones first.
     pub const ALL: [&Self; 17] = [
         &Self::LOSE_REPLY,
         &Self::LOSE_REQUEST,
@@ -47,12 +48,12 @@ impl InterceptFault {
         &Self::KILL_CALLEE,
         &Self::RESTART_CALLEE,
         &Self::RESTART_CALLEE_TWICE,
-        &Self::OUTAGE,
-        &Self::CRASH_CALLER,
-        &Self::CRASH_CALLEE,
         &Self::HTTP_503,
         &Self::HTTP_504,
         &Self::TRUNCATE_REPLY,
+        &Self::OUTAGE,
+        &Self::CRASH_CALLER,
+        &Self::CRASH_CALLEE,
     ];
 
     pub const LOSE_REPLY: Self = Self {
@@ -241,12 +242,6 @@ impl InterceptFault {
     #[must_use]
     pub fn is_power_loss(&self) -> bool {
         matches!(self.process, Some((_, VictimFault::Crash)))
-    }
-
-    /// Returns whether a sweep has it only if the user names it.
-    #[must_use]
-    pub fn is_opt_in(&self) -> bool {
-        self.is_power_loss() || matches!(self.packet, PacketAction::HttpError(_) | PacketAction::Truncate)
     }
 
     /// Returns whether the protocol of a request or reply allows it.

@@ -11,8 +11,8 @@ use splitbrain_protocols::{PROTOCOLS, Protocol};
 use splitbrain_script as script;
 use splitbrain_script::{Assignment, CommandInfo, Phase, Source};
 
+use crate::marks::TestMarks;
 use crate::recognition::looks_like_script;
-use crate::scenario::ScenarioKind;
 use crate::system_file::{BUILT_IN, SystemFile, as_file_name, has_project_system};
 
 /// The default directory of scripts, and the name of the option that changes it.
@@ -45,8 +45,8 @@ pub struct Case {
     pub(super) measured: Option<Assignment>,
     /// The file of `--system`.
     pub(super) system: Option<PathBuf>,
-    /// `None` if the script is an ordinary golden test.
-    pub(super) scenario: Option<ScenarioKind>,
+    /// What the first comments of the script state.
+    pub(super) marks: TestMarks,
     /// Whether the script is known to be valid, and to run none of the user's programs.
     pub(super) has_only_built_in_nodes: bool,
 }
@@ -71,7 +71,7 @@ impl Case {
         let golden = snapshots.join(stem);
         let script = scripts.join(relative);
         Self {
-            scenario: ScenarioKind::of(&script),
+            marks: TestMarks::of(&script),
             script,
             name,
             golden,

@@ -66,7 +66,7 @@ fn new_kind(suite: &Suite, case: &Case) -> GoldenKind {
 
 /// Returns whether a case without `transcript.txt` must get one. Otherwise its checks and snapshots decide.
 fn needs_transcript(suite: &Suite, case: &Case, has_printed: bool) -> bool {
-    if case.scenario.is_some() && suite.new_goldens.is_none() {
+    if case.marks.scenario.is_some() && suite.new_goldens.is_none() {
         return false;
     }
     // Forgetting --scripts, or misspelling --snapshots, must not let a script pass without its golden files.

@@ -23,14 +23,17 @@ use crate::command_lines::{accept_command, repeating_command, run_command, test_
 use crate::directory::interrupted;
 use crate::divergence::{Divergence, RunPair};
 use crate::evidence::ends_of_logs;
+use crate::excuses::apply_marks;
 use crate::golden_output::GoldenOutput;
 use crate::header::GoldenKind;
 use crate::judge::CaseJudge;
+use crate::marks::SearchMark;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
 use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference, text};
 use crate::run::{RunResult, RunStarter, Suite};
 use crate::run_page::{PageDrawer, time_of_line};
+use crate::searching::run_search;
 use crate::skipping::SkipComment;
 use crate::variation::variations;
 use crate::wall_time::WallTime;
@@ -85,16 +88,22 @@ impl CaseRunner<'_> {
             SkipComment::NearMiss(notice) => runs.notices.push(notice),
             SkipComment::Absent => {}
         }
-        let outcome = match runs.run_all() {
-            Ok((mut outcome, records)) => {
+        if let Some(error) = &case.marks.error {
+            let differences = vec![GoldenDifference::problem(&case.script, error)];
+            return CaseOutcome { differences, ..self.without_run(case, CaseStatus::Mistake) };
+        }
+        let result = match &case.marks.search {
+            Some(mark) => runs.search(mark),
+            None => runs.run_all().map(|(mut outcome, records)| {
+                apply_marks(self.suite, &mut outcome);
                 self.add_evidence(&mut outcome, position, &records);
                 outcome
-            }
-            Err(failure) => {
-                let differences = vec![GoldenDifference::problem(&case.script, failure)];
-                CaseOutcome { differences, ..self.without_run(case, CaseStatus::Environment) }
-            }
+            }),
         };
+        let outcome = result.unwrap_or_else(|failure| {
+            let differences = vec![GoldenDifference::problem(&case.script, failure)];
+            CaseOutcome { differences, ..self.without_run(case, CaseStatus::Environment) }
+        });
         let notice = if runs.notices.is_empty() { None } else { Some(runs.notices.join("; ")) };
         CaseOutcome { wall: runs.wall, notice, ..outcome }
     }
@@ -107,7 +116,7 @@ impl CaseRunner<'_> {
 
     /// Returns the outcome of a case that is not run.
     pub(super) fn skip(&self, case: &Case, reason: String) -> CaseOutcome {
-        CaseOutcome { skipped: Some(reason), ..self.without_run(case, CaseStatus::Skipped) }
+        CaseOutcome { reason: Some(reason), ..self.without_run(case, CaseStatus::Skipped) }
     }
 
     fn without_run(&self, case: &Case, status: CaseStatus) -> CaseOutcome {
@@ -222,6 +231,15 @@ impl CaseRuns<'_> {
             records.first = record;
         }
         Ok((outcome, records))
+    }
+
+    /// Runs the search that the case is.
+    fn search(&mut self, mark: &SearchMark) -> Result<CaseOutcome, SystemError> {
+        let mut outcome = run_search(self.runner.starter, self.case, mark)?;
+        self.wall += outcome.wall;
+        self.notices.extend(outcome.notice.take());
+        apply_marks(self.runner.suite, &mut outcome);
+        Ok(outcome)
     }
 
     /// Judges the first run, and accepts its output if the user has asked for that.

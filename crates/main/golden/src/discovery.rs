@@ -3,7 +3,7 @@
 //! Every regular file with the extension of a script is a script, unless it is hidden or an ignore file lists it.
 //! A file with another extension that `master` runs (`A.TXT`, `b.json`) counts as a script only if it is named on the
 //! command line or has a golden file. Otherwise it is reported as left out. Cases are in the byte order of the scripts'
-//! paths.
+//! paths, but searches come last.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -16,9 +16,9 @@ use splitbrain_script::Assignment;
 use crate::case::{Case, ScriptCases, is_script};
 use crate::difference::visible;
 use crate::ignore_file::IgnoredEntry;
+use crate::marks::ScenarioKind;
 use crate::matrix::narrow;
 use crate::named_paths::NamedPaths;
-use crate::scenario::ScenarioKind;
 use crate::script_files::{FoundFiles, all_scripts};
 use crate::skipping::SkipComment;
 use crate::system_file::SystemFile;
@@ -133,6 +133,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     let mut gaps = unmatched_filters(filters, &selected);
     let ignored = ignored_cases(selection, &found.ignored, is_named);
     gaps.extend(ignored.iter().filter_map(|(case, entry)| ignored_test_warning(case, entry)));
+    // A search takes long, and a named scenario explains a failure better.
+    cases.sort_by_key(|case| case.marks.search.is_some());
     narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
     // A shard may have only skipped cases, so it cannot tell from its own that the suite tests nothing.
     if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of_case(case), SkipComment::Reason(_))) {
@@ -144,7 +146,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     let goldens = reports_strays.then(|| script_cases.iter().flat_map(ScriptCases::goldens).collect());
     let left_out = if reports_strays { left_out } else { Vec::new() };
     let has_transcripts = script_cases.iter().any(ScriptCases::has_golden);
-    let is_prerequisite = |case: &&Case| case.scenario == Some(ScenarioKind::Prerequisite) && case.system.is_some();
+    let is_prerequisite =
+        |case: &&Case| case.marks.scenario == Some(ScenarioKind::Prerequisite) && case.system.is_some();
     let prerequisites = script_cases.iter().map(|script| &script.base).filter(is_prerequisite).cloned().collect();
     Ok(FoundScripts {
         cases,

@@ -19,9 +19,9 @@ use crate::command_lines::{run_command, same_test_command};
 use crate::directory::{entries, golden_files, is_hidden};
 use crate::golden_output::{ComparedFiles, GoldenComparison, GoldenOutput};
 use crate::header::GoldenKind;
+use crate::marks::ScenarioKind;
 use crate::outcome::{CaseOutcome, CaseStatus, DENIED_WARNINGS, DifferenceKind, GoldenDifference, Proposal};
 use crate::run::{RunResult, Suite};
-use crate::scenario::ScenarioKind;
 use crate::skipping::unmet_need_of_run;
 
 /// Judges the runs of one case.
@@ -36,11 +36,11 @@ impl CaseJudge<'_> {
     /// Returns the outcome that follows from a run and its output.
     pub(super) fn judge(&self, run: &RunResult, output: &GoldenOutput) -> Result<CaseOutcome, SystemError> {
         let Some(executed) = run.executed() else { return self.judge_failed_run(run, output) };
-        if self.case.scenario == Some(ScenarioKind::Ordinary)
+        if self.case.marks.scenario == Some(ScenarioKind::Ordinary)
             && let Some(reason) = unmet_need_of_run(&executed.outcome)
         {
             let outcome = CaseOutcome::new(self.case, CaseStatus::Skipped, run_command(self.suite, self.case, None));
-            return Ok(CaseOutcome { skipped: Some(reason), ..outcome });
+            return Ok(CaseOutcome { reason: Some(reason), ..outcome });
         }
         if run.verdict() == Verdict::Passed {
             self.judge_passed_run(run, &executed.outcome, output)
@@ -142,7 +142,7 @@ impl CaseJudge<'_> {
     /// Returns a gap if the case does without `transcript.txt`, but seems to have had one. Accepting a case always
     /// writes that file, unless it is a scenario.
     fn missing_transcript(&self, output: &GoldenOutput, existing: &BTreeSet<String>) -> Option<Finding> {
-        if output.files.contains_key(TRANSCRIPT) || self.case.scenario.is_some() {
+        if output.files.contains_key(TRANSCRIPT) || self.case.marks.scenario.is_some() {
             return None;
         }
         let sign = if !existing.is_empty() {

@@ -28,6 +28,10 @@ pub enum CaseStatus {
     Accepted(Pass),
     /// The script asks not to be run. The case has neither passed nor failed.
     Skipped,
+    /// The system lacks what an optional scenario tests. The case has neither passed nor failed.
+    NotOffered,
+    /// The script has failed, as a comment says that it does.
+    KnownFailure,
     /// The script has no golden files yet.
     New,
     /// The output of the run differs from its golden files.
@@ -74,6 +78,8 @@ impl CaseStatus {
             Self::Passed(_) => "passed",
             Self::Accepted(_) => "accepted",
             Self::Skipped => "skipped",
+            Self::NotOffered => "not-offered",
+            Self::KnownFailure => "known-failure",
             Self::New => "new",
             Self::Differs => "differs",
             Self::NotDeterministic => "not-deterministic",
@@ -100,6 +106,8 @@ impl CaseStatus {
         let (of_one, of_several) = match self {
             Self::Differs => ("differs from its golden files", "differ from their golden files"),
             Self::NotDeterministic => ("is not deterministic", "are not deterministic"),
+            Self::NotOffered => ("not offered", "not offered"),
+            Self::KnownFailure => ("known failure", "known failures"),
             Self::NodeFault => ("had a node fault", "had node faults"),
             Self::Mistake => ("has a script error", "have script errors"),
             Self::Environment => ("had a system error", "had system errors"),
@@ -114,7 +122,9 @@ impl CaseStatus {
     #[must_use]
     pub fn verdict(self) -> Verdict {
         match self {
-            Self::Passed(_) | Self::Accepted(_) | Self::Skipped => Verdict::Passed,
+            Self::Passed(_) | Self::Accepted(_) | Self::Skipped | Self::NotOffered | Self::KnownFailure => {
+                Verdict::Passed
+            }
             Self::New | Self::Differs | Self::NotDeterministic | Self::Failed => Verdict::Failed,
             Self::NodeFault => Verdict::NodeFault,
             Self::Undecided => Verdict::Undecided,
@@ -193,8 +203,8 @@ pub struct CaseOutcome {
     pub repeat: String,
     /// The command that debugs the failure, if that is possible.
     pub debug: Option<String>,
-    /// The reason, if the case was skipped.
-    pub skipped: Option<String>,
+    /// Why the case has neither passed nor failed: it was skipped, is not offered, or is a known failure.
+    pub reason: Option<String>,
     /// What accepting the case would write. Only set if golden files may be written.
     pub(super) proposal: Option<Proposal>,
 }
@@ -228,7 +238,7 @@ impl CaseOutcome {
             accept: None,
             repeat,
             debug: None,
-            skipped: None,
+            reason: None,
             proposal: None,
         }
     }
@@ -236,8 +246,18 @@ impl CaseOutcome {
     /// Returns whether the case passed, although neither its transcript nor its printed lines were compared. A
     /// scenario is meant to do without them.
     pub(super) fn passed_without_transcript(&self) -> bool {
-        let lacks_transcript = self.golden == GoldenKind::Expectations && self.case.scenario.is_none();
+        let lacks_transcript = self.golden == GoldenKind::Expectations && self.case.marks.scenario.is_none();
         matches!(self.status, CaseStatus::Passed(_)) && lacks_transcript
+    }
+
+    /// Returns [`Self::reason`] for a report that lists all such cases as skipped.
+    pub(super) fn reason_with_status(&self) -> Option<String> {
+        let reason = self.reason.as_ref()?;
+        Some(if self.status == CaseStatus::Skipped {
+            reason.clone()
+        } else {
+            format!("{}: {reason}", self.status.words())
+        })
     }
 
     /// Returns the differences in the order for people: changed snapshots say what went wrong, and the transcript how.

@@ -11,7 +11,7 @@ use splitbrain_core::base::Span;
 use splitbrain_script::Assignment;
 
 use crate::case::{Case, source};
-use crate::scenario::ScenarioKind;
+use crate::marks::ScenarioKind;
 
 /// The parameter of scenarios that `checkup` measures.
 const FAILOVER: &str = "failover";
@@ -50,7 +50,7 @@ impl<'c> Prerequisites<'c> {
         let others = all.iter().filter(|case| !selected.iter().any(|one| one.script == case.script));
         let cases = selected.iter().enumerate().map(|(position, case)| (Some(position), case));
         let cases = cases.chain(others.map(|case| (None, case)));
-        let found = cases.filter(|(_, case)| case.scenario == Some(ScenarioKind::Prerequisite));
+        let found = cases.filter(|(_, case)| case.marks.scenario == Some(ScenarioKind::Prerequisite));
         Self(found.map(|(position, case)| Prerequisite { position, case, result: OnceLock::new() }).collect())
     }
 
@@ -86,7 +86,7 @@ impl Prerequisite<'_> {
 /// Returns the `failover` of a scenario, if it runs on a system whose file does not state that time.
 fn default_failover(case: &Case) -> Option<Span> {
     let is_listed = case.assignments.iter().any(|assignment| assignment.name == FAILOVER);
-    if case.scenario.is_none() || case.system.is_none() || is_listed {
+    if case.marks.scenario.is_none() || case.system.is_none() || is_listed {
         return None;
     }
     let mut script = source(case)?;

@@ -13,6 +13,7 @@ use std::num::{NonZeroU32, NonZeroUsize};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
+use std::sync::Mutex;
 
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::finding::{Finding, VerdictPolicy};
@@ -53,6 +54,12 @@ pub struct Suite {
     pub new_goldens: Option<GoldenKind>,
     /// Further arguments of `master run` for every run, such as `["--step-limit", "5"]`.
     pub run_options: Vec<String>,
+    /// Further arguments of `master explore` for every search.
+    pub search_options: Vec<String>,
+    /// How many times as many schedules each search has as its script says.
+    pub search_factor: NonZeroU32,
+    /// Optional scenarios must pass if their path contains one of these texts.
+    pub required: Vec<String>,
     /// The step limit for the replay from which an HTML report is made.
     pub step_limit_seconds: u64,
 }
@@ -68,6 +75,8 @@ impl Suite {
 pub(super) struct RunStarter<'a> {
     pub(super) suite: &'a Suite,
     pub(super) processes: ChildProcesses,
+    /// Held by the search that runs.
+    pub(super) search_turn: Mutex<()>,
 }
 
 impl RunStarter<'_> {
@@ -142,7 +151,7 @@ impl RunStarter<'_> {
     }
 
     /// Returns the command of `master`, without arguments.
-    fn command(&self) -> Command {
+    pub(super) fn command(&self) -> Command {
         let mut command = Command::new(&self.suite.program);
         diagnostic_log::pass_to(&mut command);
         // Golden files are written outside CI, so programs must not behave differently in it.

@@ -12,7 +12,7 @@ use splitbrain_script::Source;
 
 use crate::case::{Case, conflicts_with_system, source, statements};
 use crate::difference::visible;
-use crate::scenario::{ScenarioKind, comment_in};
+use crate::marks::{ScenarioKind, comment_in};
 
 const DIRECTIVE: &str = "master test: skip";
 
@@ -69,7 +69,7 @@ impl SkipComment {
 
 /// Returns what the system lacks for a scenario, and how to add it.
 fn describe_unmet_need(case: &Case) -> Option<String> {
-    if case.scenario? != ScenarioKind::Ordinary {
+    if case.marks.scenario? == ScenarioKind::Prerequisite {
         return None;
     }
     too_few_servers(&source(case)?).or_else(|| find_unmet_need(&statements(case)?)).map(|need| visible(&need))

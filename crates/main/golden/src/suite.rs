@@ -6,6 +6,7 @@
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Instant;
 
@@ -128,6 +129,11 @@ impl Summary {
         self.counts.values().sum::<usize>() - self.skipped()
     }
 
+    /// Returns how many cases have passed, or were accepted.
+    pub(super) fn passed(&self) -> usize {
+        self.counts.iter().filter(|(status, _)| status.is_passed()).map(|(_, count)| count).sum()
+    }
+
     /// Returns the gaps that concern no single case, and keep the suite from passing.
     pub(super) fn blocking_gaps(&self) -> impl Iterator<Item = &Finding> {
         self.gaps.iter().filter(|gap| decide([*gap], None, self.policy) != Verdict::Passed)
@@ -176,7 +182,7 @@ pub fn test(
     let kept = KeptRecords::open()?;
     let start = now();
     reports.begin(&found.cases)?;
-    let starter = RunStarter { suite, processes: ChildProcesses::default() };
+    let starter = RunStarter { suite, processes: ChildProcesses::default(), search_turn: Mutex::default() };
     let pages = reports.need_pages().then(PageDrawer::default);
     let prerequisites = Prerequisites::among(&found.cases, &found.prerequisites);
     let work = |worker: &Worker<'_, Case, Progress>| {
@@ -257,7 +263,7 @@ fn unused_snapshots_option(suite: &Suite, found: &FoundScripts) -> Option<Findin
         "--snapshots {}: {problem}; correct the path, or create the golden files with --accept",
         visible(&selection.snapshots.display().to_string())
     );
-    let needs_none = found.cases.iter().all(|case| case.scenario.is_some());
+    let needs_none = found.cases.iter().all(|case| case.marks.scenario.is_some());
     Some(Finding::new(if needs_none { Code::UnusedSelection } else { Code::TranscriptNotFound }, message))
 }
 
@@ -288,7 +294,7 @@ enum CaseState {
 /// Reports outcomes in the order of the cases, whatever order they finish in.
 fn report_in_order(
     progress: &Receiver<Progress>,
-    RunStarter { suite, processes }: &RunStarter<'_>,
+    RunStarter { suite, processes, .. }: &RunStarter<'_>,
     interruption: &Interruption,
     reports: &mut Reporters,
     mut review: Option<Review>,

@@ -9,7 +9,7 @@ use splitbrain_commands::{TABLE, own_program};
 use splitbrain_core::base::ToolError;
 use splitbrain_script::{Source, parse};
 
-use crate::scenario::comment_in;
+use crate::marks::comment_in;
 
 /// The system file that applies without `--system`, in the working directory.
 pub const PROJECT_SYSTEM: &str = "my-store.txt";

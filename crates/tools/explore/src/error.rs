@@ -1,4 +1,33 @@
-//! The reasons why the search of a program cannot begin.
+//! The reasons why a search has no result.
+
+use splitbrain_core::base::{SystemError, ToolError};
+
+/// Why a search has no result.
+#[derive(Debug, thiserror::Error)]
+pub enum SearchError {
+    /// The script or the options are invalid, or the program does not start.
+    #[error("{0}")]
+    Invalid(String),
+    /// A file or process of this machine has failed.
+    #[error(transparent)]
+    Environment(#[from] SystemError),
+}
+
+impl From<SearchSetupError> for SearchError {
+    fn from(error: SearchSetupError) -> Self {
+        Self::Invalid(error.to_string())
+    }
+}
+
+impl From<SearchError> for ToolError {
+    fn from(error: SearchError) -> Self {
+        match error {
+            // The parser's diagnostics have their own label.
+            SearchError::Invalid(text) => Self::usage(text.trim_start_matches("error: ")),
+            SearchError::Environment(error) => Self::Environment(error),
+        }
+    }
+}
 
 /// The script or the options of a search are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -12,14 +41,17 @@ pub enum SearchSetupError {
     /// No server starts before the described line, at which the faults begin.
     #[error("the script starts no servers before its {0} line; add a line such as `cluster servers=3`")]
     NoServersBefore(&'static str),
-    /// The script rules out a kind of faults.
-    #[error("`--faults {kind}` {obstacle}")]
-    UnusableKind {
-        /// The value of `--faults`.
-        kind: &'static str,
-        /// The reason, as a sentence without its subject.
-        obstacle: &'static str,
-    },
+    /// The script has stalls of its own.
+    #[error(
+        "`--faults threads` conflicts with `threads=scripted` in the script; remove that option and the `stall` lines"
+    )]
+    OwnStalls,
+    /// Built-in servers have no threads.
+    #[error("`--faults threads` requires a program; add a `run` command to the script")]
+    NoThreads,
+    /// A program has no built-in protocol.
+    #[error("--protocol selects built-in servers, but the script has a `run` command; remove one of them")]
+    ProtocolOfProgram,
     /// Nothing tells the load of a sweep from its setup and its checks.
     #[error(
         "--calls requires one fault period; put `nemesis begin` before the load, and `nemesis end` before the checks"
@@ -37,7 +69,7 @@ pub enum SearchSetupError {
     )]
     OwnIntercepts,
     /// No selected fault fills a disk.
-    #[error("--restart-after-full-disk requires `--faults survivable` or `--faults disks`")]
+    #[error("--restart-after-full-disk requires `--faults all` or `--faults disks`")]
     NoFullDisks,
     /// This option checks liveness, but no workload runs during all faults.
     #[error("{0} requires a `workload` line, and no `nemesis` line before it or `require` before the faults end")]

@@ -110,8 +110,10 @@ fn add_scenarios(folder: &Path, paths: &mut Vec<PathBuf>) -> Result<(), ToolErro
 
 /// Returns what the servers lack for a scenario, unless the script is no scenario that may be skipped.
 fn unmet_need(path: &Path, program: Option<&str>, system: Option<&SystemFile>) -> Option<String> {
-    if ScenarioKind::of(path)? != ScenarioKind::Ordinary {
-        return None;
+    match ScenarioKind::of(path)? {
+        ScenarioKind::Ordinary => {}
+        ScenarioKind::Prerequisite => return None,
+        ScenarioKind::Search => return Some("it is a search, which only `master test` runs".to_owned()),
     }
     let mut source = Source::from_file(path).ok()?;
     let system = system.filter(|system| system.applies_to(&source));

@@ -4,9 +4,10 @@ use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::builder::BoolishValueParser;
+use clap::{ArgAction, Args};
 use splitbrain_core::base::{Shard, Span, grouped, whole_number, whole_units};
-use splitbrain_crashes::MAX_SEEDS;
+use splitbrain_explore::MAX_CRASH_SEEDS;
 
 use crate::arguments::explore::FOUND;
 use crate::arguments::shared::{ParameterOptions, ReportFormat, WarningOptions, first_and_last};
@@ -14,7 +15,7 @@ use crate::arguments::shared::{ParameterOptions, ReportFormat, WarningOptions, f
 #[derive(Args)]
 #[command(after_help = "Examples:
   master crashes store.txt                        test every crash point
-  master crashes store.txt --torn --seeds 1..20   tear each crash in 20 ways
+  master crashes store.txt --seeds 1..20          tear each crash in 20 ways
   master crashes etcd.txt --node s2 --calls 100..200
 
 A disk call is a write, sync, rename or other change in a server's data
@@ -36,9 +37,10 @@ pub struct CrashesArguments {
     /// Server whose crash points to test, if the script crashes several.
     #[arg(long, value_name = "SERVER")]
     pub node: Option<String>,
-    /// Also let the seed choose which unsynced changes survive each crash, as `disk S torn` does. Three outcomes are
-    /// always tested: all are lost, all are kept, and names are kept without data.
-    #[arg(long)]
+    /// Whether one more crash at each point lets the seed choose which unsynced changes survive, as `disk S torn` does.
+    /// Three outcomes are always tested: all are lost, all are kept, and names are kept without data.
+    #[arg(long, action = ArgAction::Set, value_name = "yes|no", num_args = 0..=1, require_equals = true, default_value = "yes",
+          default_missing_value = "yes", hide_possible_values = true, value_parser = BoolishValueParser::new())]
     pub torn: bool,
     /// Inclusive range of seeds, or a single seed. All crash points are tested with each seed [default: the script's
     /// seed].
@@ -59,6 +61,9 @@ pub struct CrashesArguments {
     /// Output format.
     #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
     pub format: ReportFormat,
+    /// Maximum real time, in seconds, for shrinking one failure [default: 120].
+    #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 0..=u64::MAX))]
+    pub shrink_limit: Option<u64>,
     /// Stop after this many seconds of real time, and report the failures found so far.
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]
     pub wall_limit: Option<u64>,
@@ -68,8 +73,8 @@ pub struct CrashesArguments {
 
 fn seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
     let (first, last) = first_and_last(text)?;
-    if last - first >= MAX_SEEDS {
-        return Err(format!("the range may have at most {} seeds", grouped(MAX_SEEDS)));
+    if last - first >= MAX_CRASH_SEEDS {
+        return Err(format!("the range may have at most {} seeds", grouped(MAX_CRASH_SEEDS)));
     }
     Ok(first..=last)
 }

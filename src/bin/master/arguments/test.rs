@@ -41,9 +41,15 @@ pub struct TestArguments {
     pub list: bool,
     /// After a script has passed, also run it with each seed in this inclusive range, up to the first that fails. Only
     /// the script's checks decide these runs, because its golden files show its own seed. A fault that misses
-    /// its target with one of these seeds does not count.
+    /// its target with one of these seeds does not count. In a search, each seed stands for a new set of schedules.
     #[arg(long, value_name = "FIRST..LAST", conflicts_with_all = ["writing", "golden", "repeat"], value_parser = first_and_last)]
     pub seeds: Option<(u64, u64)>,
+    /// Give each scenario that is a search N times as many schedules, as in a nightly job.
+    #[arg(long, value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = whole_number::<NonZeroU32>(1..=100_000))]
+    pub longer: NonZeroU32,
+    /// Fail the optional scenarios whose path contains TEXT, instead of reporting them as not offered. May be repeated.
+    #[arg(long, value_name = "TEXT")]
+    pub require: Vec<String>,
     /// Stop at the first case that fails, in the order of --list.
     #[arg(long, conflicts_with_all = ["writing", "golden"])]
     pub fail_fast: bool,

@@ -1,4 +1,4 @@
-//! Prints the findings of `master explore`.
+//! Prints the report of a search.
 
 use std::path::Path;
 
@@ -26,7 +26,11 @@ pub fn verdict_of(report: &SearchReport, options: WarningOptions) -> Verdict {
 
 fn text_of(report: &SearchReport) -> String {
     let time = report.time.as_deref();
-    let with_seed = |found: &ReportedSchedule| text_of_finding(&format!("seed {}: ", found.seed), found, time);
+    let with_seed = |found: &ReportedSchedule| {
+        // A group of crash points lists its seeds itself.
+        let label = if report.points.is_some() { String::new() } else { format!("seed {}: ", found.seed) };
+        text_of_finding(&label, found, time)
+    };
     let mut text: String = report.found.iter().map(with_seed).collect();
     if report.broken_without_faults && !report.found.is_empty() {
         text += &prose("failed: the script fails without any fault, so nothing was searched; fix this first\n");
@@ -43,7 +47,14 @@ fn verdict_in_words(report: &SearchReport) -> String {
     let mut text = String::new();
     if report.verdict() == Verdict::Passed {
         let new = if report.accepted.iter().any(|failure| !failure.seeds.is_empty()) { " new" } else { "" };
-        text += &format!("no{new} failure found in {}\n", counted(report.schedules, "schedule"));
+        let extent = match &report.points {
+            Some(points) => format!("at {}", counted(points.tested, "crash point")),
+            None => format!("in {}", counted(report.schedules, "schedule")),
+        };
+        text += &format!("no{new} failure found {extent}\n");
+        for group in report.untried_groups() {
+            text += &prose(&format!("not tried: {group}\n"));
+        }
     }
     if let Some(reason) = report.undecided {
         text += &prose(&format!("undecided: {reason}\n"));
@@ -60,6 +71,9 @@ fn verdict_in_words(report: &SearchReport) -> String {
 }
 
 fn statistics(report: &SearchReport) -> String {
+    if let Some(points) = &report.points {
+        return points.to_string();
+    }
     let SearchReport { schedules, states, digest, .. } = report;
     let tally = match &report.tried {
         Some(tally) if *schedules > 0 => format!("\n{tally}\n"),
@@ -108,8 +122,9 @@ fn description(label: &str, evidence: &str, found: &ReportedSchedule) -> String 
     if let Some(count) = found.repeated {
         notes += &format!("The script failed in {count}; results vary because it runs in real time.\n");
     }
-    if found.kills_program {
-        notes += "The script kills servers. If the program does not persist its state, use `--faults network`.\n";
+    if let Some(harshest) = found.needs.kinds.last() {
+        notes += &format!("faults: {}\n", found.needs.kinds.join(", "));
+        notes.extend(found.needs.without.iter().map(|option| format!("to leave out {harshest}: {option}\n")));
     }
     let heading = prose(&format!("{label}{evidence}"));
     format!("{heading}\n\n{}\n{}", found.script, prose(&notes))

@@ -9,6 +9,7 @@ pub mod notes;
 pub mod output;
 pub mod repeat;
 pub mod scratch;
+pub mod search;
 pub mod search_progress;
 pub mod spawning;
 pub mod suite;

@@ -34,11 +34,6 @@ impl ProgressLine {
         Self { begun: Instant::now(), is_terminal: io::stderr().is_terminal(), last: Mutex::default() }
     }
 
-    /// Returns the time since the beginning.
-    pub fn elapsed(&self) -> Duration {
-        self.begun.elapsed()
-    }
-
     /// Prints the progress if the next update is due. `parts` gets the time since the beginning, and returns the most
     /// important part first.
     pub fn update(&self, parts: impl FnOnce(Duration) -> Vec<String>) {
@@ -59,7 +54,7 @@ impl Drop for ProgressLine {
     }
 }
 
-/// The progress of a search of random schedules.
+/// The progress of a search.
 pub struct SearchProgress {
     line: ProgressLine,
 
@@ -176,7 +171,7 @@ fn overview_notice(overview: &SweepOverview, jobs: usize) -> String {
 }
 
 /// Writes a duration in its greatest unit of which there are at least two.
-pub fn in_words(time: Duration) -> String {
+fn in_words(time: Duration) -> String {
     let seconds = time.as_secs();
     match seconds {
         0..120 => format!("{seconds} s"),

@@ -5,26 +5,20 @@ mod merge;
 pub mod scope;
 
 use std::collections::BTreeSet;
-use std::path::Path;
 
-use splitbrain_commands::{Script, check, parse_checked};
-use splitbrain_container::Orphans;
+use splitbrain_commands::Script;
 use splitbrain_core::base::{Shard, ShellCommand, ToolError, Verdict, limits};
 use splitbrain_explore::{
-    Campaign, FaultKinds, Liveness, ProgramSchedule, ProgramSearch, SearchError, SearchSetupError, SearchSubject,
-    SearchedPart, SeedRange,
+    FaultKinds, Liveness, ProgramSchedule, ProgramSearch, SearchError, SearchSetupError, SearchSubject, SearchedPart,
+    SeedRange,
 };
-use splitbrain_process::{WallLimit, listen_for_signals};
+use splitbrain_protocols::Protocol;
 
-use crate::arguments::{ExploreArguments, ExploreCommand, ParameterOptions, WallLimits, time_value};
-use crate::shared::findings::{check_out, print_report, verdict_of};
-use crate::shared::input::{Extent, read_source};
-use crate::shared::notes::note_first_values;
+use crate::arguments::{ExploreArguments, ExploreCommand, ParameterOptions, time_value};
+use crate::shared::findings::check_out;
 use crate::shared::output::tell;
-use crate::shared::scratch::scratch_directory;
-use crate::shared::search_progress::SearchProgress;
-use crate::shared::spawning::{processes, run_statement};
-use crate::shared::waiting::announce;
+use crate::shared::search::{SearchRun, read_script};
+use crate::shared::spawning::run_statement;
 use crate::subcommands::explore::merge::merge_results;
 
 /// Searches for schedules that fail, shrinks and saves them; or merges the results of several machines.
@@ -40,57 +34,20 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     if let Some(repeated) = arguments.accept.iter().find(|failure| !accepted_ids.insert(&failure.id)) {
         return Err(ToolError::usage(format!("--accept names {} twice; give each failure one reason", repeated.id)));
     }
-    let has_program = arguments.run.is_some() || arguments.script.is_some();
-    let orphans = if has_program { Some(Orphans::adopt()?) } else { None };
-    let interruption = listen_for_signals()?;
-    // Schedules in memory never wait, and would pay for the notices in each command.
-    if has_program {
-        announce(interruption.waits())?;
-    }
-    let _limit = arguments.wall_limit.map(|seconds| WallLimit::start(seconds, &interruption)).transpose()?;
-    let (directory, removal) = scratch_directory(&interruption)?;
-    let script = arguments.script.as_deref().map(|path| read_script(path, &parameters_of(arguments))).transpose()?;
+    let run = SearchRun {
+        out: &arguments.out,
+        jobs: arguments.jobs(),
+        format: arguments.format,
+        warnings: arguments.warnings,
+        wall_limit: arguments.wall_limit,
+        shrink_limit: arguments.shrink_limit,
+        step_limit: arguments.step_limit,
+        time: arguments.time,
+    };
+    let script = arguments.script().map(|path| read_script(path, &parameters_of(arguments))).transpose()?;
     let subject = subject_of(arguments, script.as_ref()).map_err(SearchError::from)?;
     warn_of_useless(arguments, &subject);
-    let part = searched_part(arguments, &subject, script.as_ref());
-    let progress = SearchProgress::begin(part.seeds.count(), arguments.wall_limit, arguments.jobs());
-    let limits = WallLimits { step: arguments.step_limit, run: None };
-    let result = Campaign {
-        subject: &subject,
-        part,
-        jobs: arguments.jobs(),
-        out: &arguments.out,
-        directory: directory.path(),
-        processes: &|nodes| match subject {
-            SearchSubject::Protocol(_) => processes(nodes, &WallLimits::default(), &interruption),
-            SearchSubject::Program(_) => processes(nodes, &limits, &interruption).with_time(arguments.time),
-        },
-        interruption: &interruption,
-        notify: &|event| progress.show(event),
-    }
-    .run();
-    drop((progress, removal, orphans));
-    let (report, can_lose_power) = result?;
-    print_report(&report, arguments.format)?;
-    if let (SearchSubject::Program(search), Verdict::Passed) = (&subject, report.verdict())
-        && arguments.calls.is_none()
-    {
-        for notice in [search.liveness_notice(), search.schedule.untried_notice(can_lose_power)].into_iter().flatten() {
-            tell(format_args!("notice: {notice}"));
-        }
-    }
-    let has_ended_early = interruption.early_end().is_some() && !report.broken_without_faults;
-    if has_ended_early && report.schedules == 0 && !interruption.happened() {
-        tell("warning: no schedule finished within --wall-limit, so there is no result; raise the limit");
-    } else if has_ended_early && arguments.shard.is_none() && report.schedules < report.seeds() {
-        let next = report.first_untried.unwrap_or(report.first + report.schedules);
-        let last = arguments.seeds.last;
-        tell(format_args!("notice: the search stopped early; continue it with `--seeds {next}..{last}`"));
-    }
-    Ok(match verdict_of(&report, arguments.warnings) {
-        Verdict::Passed | Verdict::Undecided if interruption.happened() => Verdict::Interrupted,
-        verdict => verdict,
-    })
+    run.search(&subject, searched_part(arguments, &subject, script.as_ref()))
 }
 
 /// Warns of options without an effect, and of a script that judges nothing.
@@ -100,12 +57,12 @@ fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
         ("--workload", arguments.workload.is_some()),
         ("--gateway", arguments.gateway.is_some()),
     ];
-    for (option, _) in options_of_run.iter().filter(|(_, is_given)| *is_given && arguments.script.is_some()) {
-        tell(format_args!("warning: {option} has no effect with --script: the script starts and tests the servers"));
+    for (option, _) in options_of_run.iter().filter(|(_, is_given)| *is_given && arguments.script().is_some()) {
+        tell(format_args!("warning: {option} has no effect with a script, which starts and tests the servers"));
     }
     match subject {
         SearchSubject::Protocol(_) if arguments.faults_value().is_some() => {
-            tell("notice: --faults has an effect only with --run or --script");
+            tell("notice: --faults has an effect only with --run or a script");
         }
         SearchSubject::Program(search) if !search.schedule.has_check() && search.schedule.has_health_check() => {
             tell(
@@ -123,7 +80,7 @@ fn warn_of_useless(arguments: &ExploreArguments, subject: &SearchSubject) {
                  can be found; {remedy}"
             ));
         }
-        SearchSubject::Protocol(_) | SearchSubject::Program(_) => {}
+        SearchSubject::Protocol(_) | SearchSubject::Program(_) | SearchSubject::CrashPoints(_) => {}
     }
 }
 
@@ -131,22 +88,15 @@ fn parameters_of(arguments: &ExploreArguments) -> ParameterOptions {
     ParameterOptions { set: arguments.set.clone(), system: arguments.system.clone() }
 }
 
-fn read_script(path: &Path, parameters: &ParameterOptions) -> Result<Script, ToolError> {
-    let (source, _) = read_source(Some(path), None, Extent::Whole, parameters)?;
-    let script = parse_checked(&source, |statements| check(statements, None))?;
-    note_first_values(&source);
-    Ok(script)
-}
-
 fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<SearchSubject, SearchSetupError> {
-    let kinds = FaultKinds::of(&arguments.faults);
+    let kinds = FaultKinds::chosen(&arguments.faults);
     let liveness = Liveness {
         limit: arguments.recovery_limit,
         of_majority: arguments.majority_serves,
         restarts_after_full_disk: arguments.restart_after_full_disk,
     };
     let subject = |schedule| {
-        let mut search = ProgramSearch::new(schedule, liveness, arguments.shrink_limit)?;
+        let mut search = ProgramSearch::new(schedule, liveness)?;
         search.accepted.clone_from(&arguments.accept);
         if let Some(faults) = &arguments.calls {
             search = search.sweeping_calls(faults)?;
@@ -154,7 +104,11 @@ fn subject_of(arguments: &ExploreArguments, script: Option<&Script>) -> Result<S
         Ok(SearchSubject::Program(Box::new(search)))
     };
     if let Some(script) = script {
-        return ProgramSchedule::of_script(script, kinds).and_then(subject);
+        let schedule = ProgramSchedule::of_script(script, kinds)?;
+        return match arguments.protocol.as_deref().and_then(Protocol::named) {
+            Some(protocol) => subject(schedule.under(protocol)?),
+            None => subject(schedule),
+        };
     }
     let Some(run) = &arguments.run else { return Ok(SearchSubject::Protocol(arguments.built_in_servers())) };
     let mut line = run_statement(run);
@@ -180,12 +134,15 @@ fn search_line(arguments: &ExploreArguments, subject: &SearchSubject) -> String 
     let ExploreArguments { gateway, seeds, findings, .. } = arguments;
     let (servers, workload) = arguments.servers_and_workload();
     let explore = ShellCommand::new("master explore");
-    let explore = match (subject, &arguments.script, &arguments.run) {
+    let explore = match (subject, arguments.script(), &arguments.run) {
         (SearchSubject::Protocol(servers), ..) => match servers.bug {
             Some(bug) => explore.option("--plant", bug.name),
             None => explore.option("--protocol", servers.protocol.name),
         },
-        (_, Some(script), _) => explore.option("--script", script).arguments(parameters_of(arguments).arguments()),
+        (_, Some(script), _) => explore
+            .option("--script", script)
+            .arguments(parameters_of(arguments).arguments())
+            .optional("--protocol", arguments.protocol.as_ref()),
         (_, None, run) => explore
             .optional("--run", run.as_ref())
             .optional("--gateway", gateway.as_ref())

@@ -22,7 +22,7 @@ use splitbrain_os::workers;
 use splitbrain_process::listen_for_signals;
 use splitbrain_protocols::Protocol;
 
-use crate::arguments::{Format, TestArguments, system_option, time_value};
+use crate::arguments::{Format, TestArguments, WallLimits, system_option, time_value};
 use crate::shared::golden_mode::mode;
 use crate::shared::output::{print, tell};
 use crate::shared::repeat::limit_options;
@@ -63,17 +63,17 @@ fn list(selection: &ScriptSelection, format: Format) -> Result<Verdict, ToolErro
 }
 
 fn suite(arguments: &TestArguments, mode: Mode, system: Option<SystemFile>) -> Suite {
-    let mut run_options = Vec::new();
-    if arguments.strict {
-        run_options.push("--strict".to_owned());
-    }
+    let mut search_options = Vec::new();
     if arguments.warnings.deny_warnings {
-        run_options.push("--deny-warnings".to_owned());
+        search_options.push("--deny-warnings".to_owned());
     }
     if let Some(time) = time_value(arguments.time) {
-        run_options.extend(["--time".to_owned(), time.to_owned()]);
+        search_options.extend(["--time".to_owned(), time.to_owned()]);
     }
-    run_options.extend(limit_options(&arguments.limits));
+    let mut run_options = Vec::from_iter(arguments.strict.then(|| "--strict".to_owned()));
+    run_options.extend(search_options.iter().cloned().chain(limit_options(&arguments.limits)));
+    // --wall-limit is for one run, and would end a whole search.
+    search_options.extend(limit_options(&WallLimits { run: None, ..arguments.limits }));
     Suite {
         selection: ScriptSelection {
             scripts: arguments.scripts.clone(),
@@ -97,6 +97,9 @@ fn suite(arguments: &TestArguments, mode: Mode, system: Option<SystemFile>) -> S
         new_goldens: arguments.golden,
         step_limit_seconds: arguments.limits.step,
         run_options,
+        search_options,
+        search_factor: arguments.longer,
+        required: arguments.require.clone(),
     }
 }
 

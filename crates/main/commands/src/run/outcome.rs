@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
 use splitbrain_core::base::{NodeName, Span, Verdict};
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::finding::{Finding, Severity, VerdictPolicy, decide};
+use splitbrain_core::finding::{Code, Finding, Severity, VerdictPolicy, decide};
 use splitbrain_core::trace::{Event, StopReason};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::supervisor::NOT_STARTED;
@@ -65,6 +65,8 @@ pub struct ScriptOutcome {
     pub tested_services: BTreeSet<NodeName>,
     /// Whether a command has needed the leader of servers that report no role.
     pub lacks_roles: bool,
+    /// Whether a server has refused to start on the files that a disk error has left.
+    pub has_refused_start: bool,
     /// The time for a failover that `checkup` has found necessary, if the script allows less.
     pub needed_failover: Option<Span>,
     /// Whether the run has used real time, from its beginning or later.
@@ -89,6 +91,15 @@ impl ScriptOutcome {
         self.failures.iter().map(|failure| &failure.finding).chain(&self.gaps).chain(&self.notes)
     }
 
+    /// Returns the failures that a lack of service cannot explain, such as a lost write or a stale read.
+    pub fn violations(&self) -> impl Iterator<Item = &ScriptFailure> {
+        self.failures.iter().filter(|failure| match failure.finding.code {
+            // A program may refuse its files by aborting.
+            Code::ProgramCrashed => !self.has_refused_start,
+            code => !code.may_follow_from_outage(),
+        })
+    }
+
     /// Returns the verdict under a policy of the user.
     #[must_use]
     pub fn verdict_under(&self, policy: VerdictPolicy) -> Verdict {
@@ -106,7 +117,9 @@ impl Runner {
         }
         // This comes first, because a sanitizer report that the error quotes needs no failure of its own.
         let stopped = result.as_ref().err().map(|error| self.explain(error));
-        if matches!(result, Err(RunError::Limit(_) | RunError::Node(_) | RunError::Interrupted)) {
+        let is_stopped = matches!(result, Err(RunError::Limit(_) | RunError::Node(_) | RunError::Interrupted));
+        // A search passes over a refusal to start, which must not hide the wrong responses before it.
+        if is_stopped || self.cluster().has_refused_start() {
             let _ = self.judge_history_so_far();
         }
         let _ = self.experiment.report_last_gaps();
@@ -138,6 +151,7 @@ impl Runner {
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
             lacks_roles: self.experiment.roles().election_wait.lacks_roles,
+            has_refused_start: self.cluster().has_refused_start(),
             needed_failover: self.experiment.judge().needed_failover(),
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),

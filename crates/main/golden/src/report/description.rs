@@ -126,7 +126,11 @@ pub(super) fn headline(summary: &Summary, shard: Option<Shard>) -> String {
     let verdict = match (summary.verdict(), failed) {
         (Verdict::Interrupted, _) => format!("✗ Interrupted after {finished} of {cases}"),
         (Verdict::Passed, _) if finished == 0 => "✓ No cases to run".to_owned(),
-        (Verdict::Passed, _) if skipped > 0 => format!("✓ {} of {cases} passed, {skipped} skipped", finished - skipped),
+        (Verdict::Passed, _) if summary.passed() < finished => {
+            let others = summary.counts.iter().filter(|(status, _)| !status.is_passed());
+            let others: Vec<_> = others.map(|(status, count)| status.of_cases(*count)).collect();
+            format!("✓ {} of {cases} passed, {}", summary.passed(), others.join(", "))
+        }
         (Verdict::Undecided, 0) if skipped == summary.cases && skipped > 0 => {
             format!("✗ {cases} skipped, so nothing was tested")
         }

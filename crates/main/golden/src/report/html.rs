@@ -147,8 +147,12 @@ impl Reporter for HtmlReporter {
 
     fn outcome(&mut self, outcome: &CaseOutcome) -> Result<(), SystemError> {
         self.warnings.extend(outcome.warnings());
-        if let Some(reason) = &outcome.skipped {
-            self.skipped.push(item("faint", "skipped", &escaped(&format!("{}: {reason}", outcome.case.name))));
+        if let Some(reason) = &outcome.reason {
+            self.skipped.push(item(
+                "faint",
+                &outcome.status.words(),
+                &escaped(&format!("{}: {reason}", outcome.case.name)),
+            ));
             return Ok(());
         }
         if !outcome.status.is_passed() {

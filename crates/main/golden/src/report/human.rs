@@ -131,7 +131,7 @@ impl Reporter for HumanReporter {
         let CaseOutcome { case, status, wall, golden, differences, .. } = outcome;
         let has_passed = matches!(status, CaseStatus::Passed(_));
         let word = if has_passed { "ok".to_owned() } else { status.words() };
-        let mut rest = outcome.skipped.clone().unwrap_or_else(|| in_seconds(*wall));
+        let mut rest = outcome.reason.clone().unwrap_or_else(|| in_seconds(*wall));
         // A warning names its script, so only the cases of one script have equal ones.
         let mut warnings = outcome.warnings();
         let last_warnings = std::mem::replace(&mut self.last_warnings, warnings.clone());
@@ -209,7 +209,7 @@ fn style_of(status: CaseStatus) -> Style {
     match status {
         CaseStatus::Passed(_) => GOOD,
         CaseStatus::New | CaseStatus::Accepted(_) => NEW,
-        CaseStatus::Skipped => SKIPPED,
+        CaseStatus::Skipped | CaseStatus::NotOffered | CaseStatus::KnownFailure => SKIPPED,
         _ => BAD,
     }
 }

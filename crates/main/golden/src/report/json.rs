@@ -13,7 +13,7 @@ use splitbrain_core::trace::Sink;
 use crate::basis::Basis;
 use crate::divergence::Origin;
 use crate::evidence::RunEvidence;
-use crate::outcome::{CaseOutcome, DifferenceKind, GoldenDifference};
+use crate::outcome::{CaseOutcome, CaseStatus, DifferenceKind, GoldenDifference};
 use crate::report::Reporter;
 use crate::suite::{Summary, UnfinishedCase};
 
@@ -52,6 +52,8 @@ enum Object<'a> {
         notice: Option<&'a str>,
         #[serde(skip_serializing_if = "Option::is_none")]
         skipped: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        reason: Option<&'a str>,
         accept: Option<&'a str>,
         repeat: &'a str,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -167,7 +169,8 @@ impl Reporter for JsonReporter {
             unanswered: outcome.unanswered().map_or(0, |unanswered| unanswered.count),
             gaps: &outcome.gaps,
             notice: notice.as_deref(),
-            skipped: outcome.skipped.as_deref(),
+            skipped: if outcome.status == CaseStatus::Skipped { outcome.reason.as_deref() } else { None },
+            reason: if outcome.status == CaseStatus::Skipped { None } else { outcome.reason.as_deref() },
             accept: accept.as_deref(),
             repeat,
             debug: outcome.debug.as_deref(),

@@ -157,7 +157,7 @@ fn unreferenced(path: &Path) -> TestCase {
 /// A finding about the script is a failure, and any other reason not to pass is an error.
 fn status_of(outcome: &CaseOutcome) -> TestCaseStatus {
     match outcome.status.verdict() {
-        Verdict::Passed => outcome.skipped.as_deref().map_or_else(TestCaseStatus::success, skipped),
+        Verdict::Passed => outcome.reason_with_status().as_deref().map_or_else(TestCaseStatus::success, skipped),
         Verdict::Failed | Verdict::NodeFault => problem(NonSuccessKind::Failure, outcome),
         Verdict::Undecided | Verdict::Environment | Verdict::Interrupted | Verdict::Mistake => {
             problem(NonSuccessKind::Error, outcome)

@@ -112,7 +112,7 @@ impl Reporter for MarkdownReporter {
             self.notices.push(format!("{}: {notice}", outcome.case.name));
         }
         self.warnings.extend(outcome.warnings());
-        if let Some(reason) = &outcome.skipped {
+        if let Some(reason) = outcome.reason_with_status() {
             self.skipped.push(format!("{}: {reason}", outcome.case.name));
         }
         if outcome.passed_without_transcript() {

@@ -105,8 +105,9 @@ impl WorkflowReporter {
         if let Some(notice) = &outcome.notice {
             self.out.line(format_args!("::notice file={file}::{}", data(notice)))?;
         }
-        if let Some(reason) = &outcome.skipped {
-            return self.out.line(format_args!("::notice file={file},title=skipped::{}", data(reason)));
+        if let Some(reason) = &outcome.reason {
+            let title = outcome.status.words();
+            return self.out.line(format_args!("::notice file={file},title={title}::{}", data(reason)));
         }
         if outcome.status.is_passed() || self.failures.join(outcome).is_some() {
             return Ok(());

@@ -69,17 +69,17 @@ impl SimulatedCluster {
         error: ProtocolError,
     ) -> Result<(), RunError> {
         let is_interrupted = self.interruption.early_end().is_some();
-        let node = self.node(name);
-        let crashes = std::mem::take(&mut node.crashes.pending);
+        let crashes = std::mem::take(&mut self.node(name).crashes.pending);
         let is_excusable = |last: &Option<i32>| crashes.iter().chain(last).copied().all(may_follow_from_disk_fault);
-        let (cause, how) = match (node.disk.exit_cause(state), &error) {
-            (Some(cause), ProtocolError::Died { how, crash_signal, .. })
-                if !is_interrupted && is_excusable(crash_signal) =>
-            {
-                (cause, how.clone())
+        let how = match &error {
+            ProtocolError::Died { how, crash_signal, .. } if !is_interrupted && is_excusable(crash_signal) => {
+                how.clone()
             }
             _ => return Err(self.node_failure(name, error)),
         };
+        self.note_possible_refusal(name);
+        let node = self.node(name);
+        let Some(cause) = node.disk.exit_cause(state) else { return Err(self.node_failure(name, error)) };
         let stderr_line = node.host.as_ref().and_then(|host| host.last_stderr_lines().pop());
         let stderr_line = stderr_line.unwrap_or_else(|| "its log is empty".to_owned());
         let how = if node.program.spec().is_some() { Some(how) } else { None };

@@ -37,6 +37,15 @@ pub(super) struct ProcessCrashes {
     pub is_provoked: bool,
 }
 
+/// What tells whether an incarnation has refused to start on the files that a disk error has left.
+#[derive(Default)]
+pub(super) struct StartRecord {
+    pub at: Time,
+    /// How many disk calls of earlier incarnations had failed.
+    pub failed_calls: u64,
+    pub is_refused: bool,
+}
+
 /// A node that was started at least once. Its clock, disk and pending crash stay when it dies.
 #[derive(Default)]
 pub(super) struct SimulatedNode {
@@ -84,6 +93,7 @@ pub(super) struct SimulatedNode {
     pub has_led: bool,
     /// The kind and the time of the last death.
     pub last_death: Option<(Death, Time)>,
+    pub start: StartRecord,
 }
 
 /// The death of a node that the script caused, by a command or by a fault, or the end of a program whose machine lives on.

@@ -1,6 +1,6 @@
 //! The disks of supervised programs: passes faults to the supervisors, records their disk calls, and decides crashes.
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::CrashPoint;
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{CallFault, CrashOutcome, DiskOrder};
@@ -12,7 +12,24 @@ use crate::run_error::RunError;
 use crate::simulation::node::SimulatedNode;
 use crate::simulation::state::SimulatedCluster;
 
+/// A program that exits this soon after its start has not started. Many listen before they read their files.
+const START_TIME: Span = Span::seconds(2);
+
 impl SimulatedCluster {
+    /// Returns whether a server has exited at its last start, on the files that an earlier disk error has left.
+    #[must_use]
+    pub fn has_refused_start(&self) -> bool {
+        self.node_names().into_iter().filter_map(|name| self.nodes.get(name)).any(|node| node.start.is_refused)
+    }
+
+    /// Notes that a program has ended by itself, in a way that a disk error can explain.
+    pub(super) fn note_possible_refusal(&mut self, name: NodeName) {
+        let now = self.now;
+        let SimulatedNode { start, disk, .. } = self.node(name);
+        let has_only_earlier_errors = start.failed_calls > 0 && start.failed_calls == disk.program.failed_calls;
+        start.is_refused |= has_only_earlier_errors && now - start.at <= START_TIME;
+    }
+
     /// Returns whether a supervisor simulates the disk of a server, or did so before the server died.
     #[must_use]
     pub fn has_program_disk(&self, name: NodeName) -> bool {

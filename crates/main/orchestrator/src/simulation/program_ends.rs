@@ -152,6 +152,7 @@ impl SimulatedCluster {
     /// Describes an exit that the script has not asked for. It is a failure, unless a disk fault explains it.
     fn unexpected_exit(&mut self, name: NodeName, end: &ProgramEnd, log: Vec<String>) -> NodeExit {
         let how = end.how.clone();
+        self.note_possible_refusal(name);
         if self.has_program_disk(name)
             && let Some(cause) = self.node(name).disk.exit_cause(NodeState::Running)
         {

@@ -83,6 +83,40 @@ impl Code {
         self.info().name
     }
 
+    /// Returns whether servers that merely do not serve can cause this failure. No such failure proves wrong data.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn may_follow_from_outage(self) -> bool {
+        let is_of_start = matches!(
+            self,
+            Self::NotReady | Self::InitUnanswered | Self::StartUnanswered | Self::UnexpectedExit | Self::CrashLoop
+        );
+        let is_of_service = matches!(
+            self,
+            Self::NoService
+                | Self::Unhealthy
+                | Self::Available
+                | Self::Progress
+                | Self::NotConverged
+                | Self::DumpFailed
+                | Self::NoFinalResponse
+                | Self::NoServerAvailable
+                | Self::RequestsRejected
+                | Self::RequestsUnanswered
+                | Self::StoppedResponding
+        );
+        let is_of_script = matches!(
+            self,
+            Self::Unexpected
+                | Self::UnmetRequirement
+                | Self::DidNotSucceed
+                | Self::ExecAtDead
+                | Self::ExecFailed
+                | Self::ExecTimedOut
+        );
+        is_of_start || is_of_service || is_of_script
+    }
+
     /// Returns the code with this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
@@ -661,6 +695,8 @@ codes! {
         IrregularHistory = "irregular-history",
         /// The ID of an accepted failure covers several messages.
         BroadAcceptance = "broad-acceptance",
+        /// A test that is marked as a known failure has passed.
+        KnownFailurePassed = "known-failure-passed",
         /// A search has left out its own check of liveness, which nobody had asked for.
         LivenessSkipped = "liveness-skipped",
         /// A search has guessed the leader, because `role` never named one.

@@ -46,6 +46,8 @@ pub enum Action {
     AwaitHealth,
     #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs have calls"))]
     Intercept(Box<InterceptAction>),
+    /// `disk all sync`
+    SyncDisks,
     /// `printLeader`, which runs the command of `role`.
     PrintLeader,
     /// `stall s1 for 1ms at "main"`
@@ -145,6 +147,7 @@ impl Action {
             Self::Load(_) => "load",
             Self::Probe(..) | Self::CheckHealth | Self::AwaitHealth => "probe",
             Self::Intercept(_) => "intercept",
+            Self::SyncDisks => "disk",
             Self::PrintLeader => "printLeader",
             Self::Stall(_) => "stall",
             Self::BeginPeriod | Self::EndPeriod => "nemesis",
@@ -227,6 +230,7 @@ impl Display for Action {
             Self::Verify(check) => write!(f, "{command} {}", check.name()),
             Self::VerifyAll => write!(f, "{command} all"),
             Self::Intercept(action) => action.fmt(f),
+            Self::SyncDisks => write!(f, "{command} all sync"),
             Self::AwaitHealth => write!(f, "{command} timeout=continue"),
             Self::CheckHealth | Self::Stabilize | Self::PrintLeader | Self::Load(None) => f.write_str(command),
             Self::Load(Some(LoadSetting { rate, servers })) => {

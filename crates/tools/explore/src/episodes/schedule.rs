@@ -14,15 +14,12 @@ use crate::episodes::series;
 use crate::faults::activity::ActivityObserver;
 use crate::faults::kinds::{DISKS, NETWORK, PROCESSES};
 use crate::faults::stage::{Halt, MILLISECOND, Stage, SteeredLoad};
-use crate::nemesis::program::ProgramSchedule;
+use crate::nemesis::program::{KIND_CYCLE, ProgramSchedule};
 use crate::plan::Plan;
 use crate::plan::recovery::EpisodeRecovery;
 use crate::plan::windows::{FaultWindow, WindowKind};
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::traffic::TrafficObserver;
-
-/// In one of this many seeds, no server of a cluster is ended.
-const SPARING_EVERY: u64 = 8;
 
 const NO_LEADER: &str = "`role` never named a leader, so the search guessed it; check that command";
 const NO_LIVENESS: &str = "liveness was not checked, because reads and writes did not succeed even without faults";
@@ -70,7 +67,9 @@ pub fn calibrate(
     calibration: &mut Calibration,
 ) -> Result<(), RunEnd> {
     schedule.begin(run, &with_workload(schedule, schedule.plan.with_seed(1), 1, 4))?;
-    calibration.measure(run, &schedule.cluster.servers, observer)?;
+    if run.support.is_supervised {
+        calibration.measure(run, &schedule.cluster.servers, observer)?;
+    }
     Err(RunEnd::Abandoned)
 }
 
@@ -91,15 +90,15 @@ impl EpisodeRun<'_> {
         let mut rng = Rng::new(Draw::of(self.seed).named("episodes"));
         // Each restart hides what a server has leaked.
         let spares_servers =
-            self.seed % SPARING_EVERY == 4 && schedule.cluster.servers.len() > 1 && schedule.kinds.contains(&NETWORK);
-        let kinds = if spares_servers { schedule.kinds.sparing_servers() } else { schedule.kinds.clone() };
+            self.seed % KIND_CYCLE == 4 && schedule.cluster.servers.len() > 1 && schedule.kinds.contains(&NETWORK);
+        let kinds = if spares_servers { schedule.kinds.without(&PROCESSES) } else { schedule.kinds_of_seed(self.seed) };
         let rate = rng.one_of(&[200, 500]);
         let clients = if spares_servers { 20 } else { 8 };
         let plan = if self.has_faults { schedule.plan_for_seed(self.seed) } else { schedule.plan.with_seed(self.seed) };
         let mut plan = with_workload(schedule, plan, rate, clients);
         plan.recovery = Some(Box::new(self.recovery(&mut rng)));
         run.plan.recovery.clone_from(&plan.recovery);
-        let may_fail_reads = schedule.kinds.contains(&DISKS) && rng.one_in(2);
+        let may_fail_reads = kinds.contains(&DISKS) && rng.one_in(2);
         if may_fail_reads {
             run.runner.expect_disk_faults(true);
         }

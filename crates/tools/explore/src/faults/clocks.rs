@@ -23,7 +23,7 @@ const MAX_JUMP: Span = Span::seconds(3_600);
 /// The clock of a state machine jumps, or runs at a wrong rate.
 const WRONG_CLOCK: Fault = Fault {
     kind: None,
-    rapid: Some(RapidForm { rank: 10, weight: 3, applies_to: always, switches: &[Clocks], inject: rapid_wrong_clock }),
+    rapid: Some(RapidForm { weight: 3, applies_to: always, switches: &[Clocks], inject: rapid_wrong_clock }),
     episode: None,
 };
 
@@ -44,13 +44,7 @@ fn rapid_wrong_clock(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 const CLOCK_JUMP: Fault = Fault {
     kind: Some(&CLOCKS),
     rapid: None,
-    episode: Some(EpisodeForm {
-        rank: 18,
-        weight: 7,
-        applies_to: always,
-        effect: Effect::Other,
-        inject: episode_clock_jump,
-    }),
+    episode: Some(EpisodeForm { weight: 7, applies_to: always, effect: Effect::Other, inject: episode_clock_jump }),
 };
 
 /// A wrong date matters most to a server that has to rely on its clock, because it hears from nobody.
@@ -65,13 +59,7 @@ fn episode_clock_jump(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Hal
 const CLOCK_DRIFT: Fault = Fault {
     kind: Some(&DRIFT),
     rapid: None,
-    episode: Some(EpisodeForm {
-        rank: 19,
-        weight: 5,
-        applies_to: always,
-        effect: Effect::Other,
-        inject: episode_clock_drift,
-    }),
+    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Other, inject: episode_clock_drift }),
 };
 
 fn episode_clock_drift(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {

@@ -23,8 +23,6 @@ impl Fault {
 
 /// How the nemesis injects a fault: aimed at the messages in flight.
 pub struct RapidForm {
-    /// The position among this generator's faults, from 1. Seeds depend on the order, so a new fault comes last.
-    pub rank: usize,
     /// How often the fault is drawn, relative to the others.
     pub weight: u64,
     pub applies_to: fn(&ClusterShape) -> bool,
@@ -38,8 +36,6 @@ pub type RapidInjector = fn(&mut Testbed<'_>) -> Result<(), RunEnd>;
 
 /// How an episode injects a fault: aimed at a server that its scenario has chosen.
 pub struct EpisodeForm {
-    /// The position among this generator's faults, from 1. Seeds depend on the order, so a new fault comes last.
-    pub rank: usize,
     /// How often the fault is drawn, relative to the others.
     pub weight: u64,
     pub applies_to: fn(&ClusterShape) -> bool,

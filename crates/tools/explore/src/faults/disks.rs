@@ -22,7 +22,7 @@ pub static FAULTS: &[Fault] =
 /// The syncs of a state machine take time.
 const SLOW_DISK: Fault = Fault {
     kind: None,
-    rapid: Some(RapidForm { rank: 11, weight: 2, applies_to: always, switches: &[SlowDisks], inject: rapid_slow_disk }),
+    rapid: Some(RapidForm { weight: 2, applies_to: always, switches: &[SlowDisks], inject: rapid_slow_disk }),
     episode: None,
 };
 
@@ -35,7 +35,7 @@ fn rapid_slow_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// The disk of a state machine fills up, or tears a write.
 const BROKEN_DISK: Fault = Fault {
     kind: None,
-    rapid: Some(RapidForm { rank: 12, weight: 1, applies_to: always, switches: &[Crashes], inject: rapid_broken_disk }),
+    rapid: Some(RapidForm { weight: 1, applies_to: always, switches: &[Crashes], inject: rapid_broken_disk }),
     episode: None,
 };
 
@@ -57,13 +57,7 @@ fn rapid_broken_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// A state machine restarts with an empty disk.
 const WIPED_DISK: Fault = Fault {
     kind: None,
-    rapid: Some(RapidForm {
-        rank: 13,
-        weight: 1,
-        applies_to: has_consensus,
-        switches: &[Crashes],
-        inject: rapid_wiped_disk,
-    }),
+    rapid: Some(RapidForm { weight: 1, applies_to: has_consensus, switches: &[Crashes], inject: rapid_wiped_disk }),
     episode: None,
 };
 
@@ -83,13 +77,7 @@ fn rapid_wiped_disk(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 const FULL_DISK: Fault = Fault {
     kind: Some(&DISKS),
     rapid: None,
-    episode: Some(EpisodeForm {
-        rank: 15,
-        weight: 2,
-        applies_to: always,
-        effect: Effect::DiskError,
-        inject: episode_full_disk,
-    }),
+    episode: Some(EpisodeForm { weight: 2, applies_to: always, effect: Effect::DiskError, inject: episode_full_disk }),
 };
 
 fn episode_full_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -103,7 +91,6 @@ const FAILING_DISK: Fault = Fault {
     kind: Some(&DISKS),
     rapid: None,
     episode: Some(EpisodeForm {
-        rank: 16,
         weight: 8,
         applies_to: always,
         effect: Effect::DiskError,
@@ -163,13 +150,7 @@ pub fn fail_compaction(stage: &mut Stage<'_>, servers: &[NodeName]) -> Result<()
 const STALLED_DISK: Fault = Fault {
     kind: Some(&DISKS),
     rapid: None,
-    episode: Some(EpisodeForm {
-        rank: 17,
-        weight: 4,
-        applies_to: always,
-        effect: Effect::Other,
-        inject: episode_stalled_disk,
-    }),
+    episode: Some(EpisodeForm { weight: 4, applies_to: always, effect: Effect::Other, inject: episode_stalled_disk }),
 };
 
 pub fn episode_stalled_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -191,13 +172,7 @@ pub fn episode_stalled_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(
 const LOST_DISK: Fault = Fault {
     kind: Some(&DATA_LOSS),
     rapid: None,
-    episode: Some(EpisodeForm {
-        rank: 20,
-        weight: 3,
-        applies_to: always,
-        effect: Effect::Other,
-        inject: episode_lost_disk,
-    }),
+    episode: Some(EpisodeForm { weight: 3, applies_to: always, effect: Effect::Other, inject: episode_lost_disk }),
 };
 
 /// Only one server of a run loses data, so that its replicas could restore it.
@@ -220,7 +195,6 @@ const BRIEF_SYNC_ERROR: Fault = Fault {
     kind: Some(&SYNCS),
     rapid: None,
     episode: Some(EpisodeForm {
-        rank: 21,
         weight: 12,
         applies_to: always,
         effect: Effect::DiskError,

@@ -1,194 +1,112 @@
-//! The kinds of faults. The values of `--faults`, its help, its errors and the notice about untried kinds are derived
+//! The kinds of faults. The values of `--faults`, its help, its errors and the notices about untried kinds are derived
 //! from here.
+//!
+//! By default a search has each kind that a correct system must survive, and that its servers support. A kind that the
+//! user names is required instead: the search is invalid if the servers do not support it.
 
 use std::fmt::{self, Display, Formatter};
 
-use splitbrain_commands::ThreadMode;
-
-use crate::error::SearchSetupError;
-use crate::faults::shape::{ClusterShape, always, has_client_hosts, has_links, has_sockets};
-use crate::plan::{Plan, PlanLine};
+use crate::faults::shape::ClusterShape;
 
 /// A kind of faults for programs: one value of `--faults`.
 #[derive(Debug)]
 pub struct FaultKind {
     /// The value.
     pub name: &'static str,
-    /// The kinds that the value also selects.
-    includes: &'static [&'static Self],
     /// The sentence in the help, without its subject.
     help: &'static str,
-    /// What a notice calls the kind if a search has not tried it.
-    description: &'static str,
-    /// Whether that notice is given for a cluster.
-    is_suggested: fn(&ClusterShape) -> bool,
-    /// Why the kind cannot be selected, as a sentence without its subject.
-    obstacle: fn(&Plan, &ClusterShape) -> Option<&'static str>,
+    /// The other kinds whose faults it also injects, as a power loss also kills a server.
+    implies: &'static [&'static Self],
     traits: &'static [KindTrait],
 }
 
 /// What a search must know about all faults of a kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum KindTrait {
-    /// Selecting the kind makes episodes the main generator.
+    /// A correct system may fail under it, so a search has it only on request.
+    OptIn,
+    /// Only episodes have it, and they need the supervisor.
     NeedsEpisodes,
     /// The servers need simulated disks.
     NeedsDisks,
+    NeedsSockets,
     HitsNetwork,
-    EndsServers,
 }
 
-pub(super) static KINDS: &[&FaultKind] = &[
-    &NETWORK,
-    &PROCESSES,
-    &RESETS,
-    &POWER,
-    &THREADS,
-    &PACKETS,
-    &STOPS,
-    &DISKS,
-    &CLOCKS,
-    &SURVIVABLE,
-    &DRIFT,
-    &DATA_LOSS,
-    &SYNCS,
-];
+/// All kinds, the milder ones first.
+pub(crate) static KINDS: &[&FaultKind] =
+    &[&NETWORK, &RESETS, &PACKETS, &CLOCKS, &PROCESSES, &STOPS, &POWER, &SYNCS, &DISKS, &THREADS, &DRIFT, &DATA_LOSS];
 
 pub static NETWORK: FaultKind = FaultKind {
     name: "network",
-    includes: &[],
-    help: "injects only network faults",
-    description: "network faults",
-    is_suggested: |cluster| has_links(cluster) || has_client_hosts(cluster),
-    obstacle: |_, _| None,
+    help: "cuts links, and makes them slow or lossy",
+    implies: &[],
     traits: &[KindTrait::HitsNetwork],
-};
-pub static PROCESSES: FaultKind = FaultKind {
-    name: "all",
-    includes: &[&NETWORK],
-    help: "also pauses, kills and restarts servers",
-    description: "kills and pauses",
-    is_suggested: always,
-    obstacle: |_, _| None,
-    traits: &[KindTrait::EndsServers],
 };
 pub static RESETS: FaultKind = FaultKind {
     name: "resets",
-    includes: &[],
     help: "resets TCP connections",
-    description: "connection resets",
-    is_suggested: |cluster| cluster.has_packets && (NETWORK.is_suggested)(cluster),
-    obstacle: requires_sockets,
-    traits: &[KindTrait::HitsNetwork],
+    implies: &[],
+    traits: &[KindTrait::NeedsSockets, KindTrait::HitsNetwork],
+};
+pub static PACKETS: FaultKind = FaultKind {
+    name: "packets",
+    help: "holds, reorders, duplicates and splits packets",
+    implies: &[],
+    traits: &[KindTrait::NeedsEpisodes, KindTrait::HitsNetwork],
+};
+pub static CLOCKS: FaultKind = FaultKind {
+    name: "clocks",
+    help: "sets the date forward and back",
+    implies: &[],
+    traits: &[KindTrait::NeedsEpisodes],
+};
+pub static PROCESSES: FaultKind =
+    FaultKind { name: "processes", help: "pauses, kills and restarts servers", implies: &[], traits: &[] };
+pub static STOPS: FaultKind = FaultKind {
+    name: "stops",
+    help: "shuts servers down with a signal",
+    implies: &[&PROCESSES],
+    traits: &[KindTrait::NeedsSockets, KindTrait::NeedsEpisodes],
 };
 pub static POWER: FaultKind = FaultKind {
     name: "power",
-    includes: &[],
     help: "crashes one or all servers as in a power failure, so that unsynced writes are lost, and slows down disks",
-    description: "power loss and slow disks",
-    is_suggested: |cluster| cluster.can_lose_power,
-    obstacle: |_, _| None,
-    traits: &[KindTrait::NeedsDisks, KindTrait::EndsServers],
+    implies: &[&PROCESSES],
+    traits: &[KindTrait::NeedsDisks],
+};
+/// Only a reboot makes the page cache agree with the disk after a failed sync, so this kind has power losses too.
+pub static SYNCS: FaultKind = FaultKind {
+    name: "syncs",
+    help: "lets syncs fail for a moment and leaves the server running, to find errors that it ignores",
+    implies: &[&PROCESSES, &POWER],
+    traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks],
+};
+pub static DISKS: FaultKind = FaultKind {
+    name: "disks",
+    help: "lets disks fill up, fail and stall",
+    implies: &[&PROCESSES, &POWER, &SYNCS],
+    traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks],
 };
 /// The supervisor injects these, so no `Fault` has this kind.
 pub static THREADS: FaultKind = FaultKind {
     name: "threads",
-    includes: &[],
-    help: "holds single threads at locks and syscalls, to find races",
-    description: "thread stalls",
-    // Stalls test a program's threads and not its fault tolerance.
-    is_suggested: |_| false,
-    obstacle: obstacle_to_stalls,
-    traits: &[],
-};
-pub static PACKETS: FaultKind = FaultKind {
-    name: "packets",
-    includes: &[],
-    help: "holds, reorders, duplicates and splits packets",
-    description: "late and split packets",
-    is_suggested: |cluster| has_sockets(cluster) && (NETWORK.is_suggested)(cluster),
-    obstacle: |_, _| None,
-    traits: &[KindTrait::NeedsEpisodes, KindTrait::HitsNetwork],
-};
-pub static STOPS: FaultKind = FaultKind {
-    name: "stops",
-    includes: &[],
-    help: "shuts servers down with a signal",
-    description: "shutdowns",
-    is_suggested: has_sockets,
-    obstacle: requires_sockets,
-    traits: &[KindTrait::NeedsEpisodes, KindTrait::EndsServers],
-};
-pub static DISKS: FaultKind = FaultKind {
-    name: "disks",
-    includes: &[],
-    help: "lets disks fill up, fail and stall",
-    description: "disk errors",
-    is_suggested: has_sockets,
-    obstacle: |_, _| None,
-    traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks, KindTrait::EndsServers],
-};
-pub static CLOCKS: FaultKind = FaultKind {
-    name: "clocks",
-    includes: &[],
-    help: "sets the date forward and back",
-    description: "clock jumps",
-    is_suggested: has_sockets,
-    obstacle: |_, _| None,
-    traits: &[KindTrait::NeedsEpisodes],
-};
-pub static SURVIVABLE: FaultKind = FaultKind {
-    name: "survivable",
-    includes: &[&NETWORK, &PROCESSES, &RESETS, &POWER, &PACKETS, &STOPS, &DISKS, &CLOCKS],
-    help: "selects all of these but `threads`: the faults that a correct system must survive",
-    description: "survivable faults",
-    is_suggested: |_| false,
-    obstacle: |_, _| None,
-    traits: &[],
+    help: "holds single threads to find races, with breakpoints that can disturb a correct program",
+    implies: &[],
+    traits: &[KindTrait::OptIn],
 };
 pub static DRIFT: FaultKind = FaultKind {
     name: "drift",
-    includes: &[],
     help: "changes the speed of clocks, which breaks correct leases",
-    description: "clock drift",
-    is_suggested: |_| false,
-    obstacle: |_, _| None,
-    traits: &[KindTrait::NeedsEpisodes],
+    implies: &[],
+    traits: &[KindTrait::OptIn, KindTrait::NeedsEpisodes],
 };
 pub static DATA_LOSS: FaultKind = FaultKind {
     name: "data-loss",
-    includes: &[],
     help: "wipes one disk or lets it lie about syncs, so a correct system may lose data",
-    description: "lost disks",
-    is_suggested: |_| false,
-    obstacle: |_, _| None,
-    traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks, KindTrait::EndsServers],
+    implies: &[&PROCESSES, &POWER],
+    traits: &[KindTrait::OptIn, KindTrait::NeedsEpisodes, KindTrait::NeedsDisks],
 };
-
-pub static SYNCS: FaultKind = FaultKind {
-    name: "syncs",
-    includes: &[],
-    help: "lets syncs fail for a moment and leaves the server running, to find errors that it ignores",
-    description: "brief sync errors",
-    is_suggested: |_| false,
-    obstacle: |_, _| None,
-    traits: &[KindTrait::NeedsEpisodes, KindTrait::NeedsDisks, KindTrait::EndsServers],
-};
-
-fn requires_sockets(_: &Plan, cluster: &ClusterShape) -> Option<&'static str> {
-    let text = "requires servers that use TCP; add --gateway to --run, or `network=ip` to the script's `run` command";
-    if cluster.has_packets { None } else { Some(text) }
-}
-
-fn obstacle_to_stalls(plan: &Plan, _: &ClusterShape) -> Option<&'static str> {
-    // Released scripts may have `threads=scripted` from their first period on.
-    let later = if plan.has_periods() { &[] } else { &plan.lines[plan.first_slot().position..] };
-    let lines = || plan.startup().iter().chain(later);
-    if lines().any(|line| line.threads() == Some(ThreadMode::Scripted)) {
-        return Some("conflicts with `threads=scripted` in the script; remove that option and the `stall` lines");
-    }
-    if lines().any(PlanLine::is_run) { None } else { Some("requires a program; add a `run` command to the script") }
-}
 
 impl PartialEq for FaultKind {
     fn eq(&self, other: &Self) -> bool {
@@ -197,53 +115,132 @@ impl PartialEq for FaultKind {
 }
 
 impl FaultKind {
-    /// The default of `--faults`.
-    pub const DEFAULT: &Self = &PROCESSES;
+    fn has(&self, wanted: KindTrait) -> bool {
+        self.traits.contains(&wanted)
+    }
 
-    /// Returns the kind for a value of `--faults`.
+    /// Returns whether the faults of the other kind are among its own.
+    pub(crate) fn covers(&self, other: &Self) -> bool {
+        self == other || self.implies.contains(&other)
+    }
+
+    /// Returns what the servers lack for it, as the object of "requires".
+    fn unmet_need(&self, cluster: &ClusterShape) -> Option<&'static str> {
+        if self.has(KindTrait::NeedsSockets) && !cluster.has_packets {
+            return Some("servers that use TCP (--gateway with --run, or `network=ip` on the script's `run` line)");
+        }
+        if self.has(KindTrait::NeedsEpisodes) && !cluster.support.is_supervised {
+            return Some("servers that run under the supervisor, in virtual time");
+        }
+        if self.has(KindTrait::NeedsDisks) && !cluster.support.can_lose_power {
+            return Some("servers in virtual time that are supervised or report their writes");
+        }
+        None
+    }
+
+    /// Returns why a search leaves it out, unless the user has named it.
+    fn obstacle(&self, cluster: &ClusterShape) -> Option<String> {
+        let is_idle = self.has(KindTrait::NeedsDisks) && cluster.support.has_idle_disks;
+        let need = self.unmet_need(cluster).or(is_idle.then_some("servers that write to {data}"))?;
+        Some(format!("only for {need}"))
+    }
+}
+
+/// A value of `--faults`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum FaultChoice {
+    /// Each kind that a correct system must survive, as far as the servers support it.
+    All,
+    /// One kind.
+    Kind(&'static FaultKind),
+}
+
+impl FaultChoice {
+    /// The names of [`Self::All`]. The first is the default of `--faults`.
+    pub const NAMES_OF_ALL: [&str; 2] = ["all", "survivable"];
+
+    /// Returns the choice with a name.
     #[must_use]
-    pub fn named(name: &str) -> Option<&'static Self> {
-        KINDS.iter().copied().find(|kind| kind.name == name)
+    pub fn named(name: &str) -> Option<Self> {
+        if Self::NAMES_OF_ALL.contains(&name) {
+            return Some(Self::All);
+        }
+        KINDS.iter().copied().find(|kind| kind.name == name).map(Self::Kind)
     }
 
     /// Returns the values of `--faults`, the default first.
     pub fn names() -> impl Iterator<Item = &'static str> {
-        let others = KINDS.iter().copied().filter(|kind| *kind != Self::DEFAULT);
-        std::iter::once(Self::DEFAULT).chain(others).map(|kind| kind.name)
+        Self::NAMES_OF_ALL.into_iter().chain(KINDS.iter().map(|kind| kind.name))
     }
 
     /// Returns the sentences that explain the values.
     #[must_use]
     pub fn help() -> String {
-        KINDS.iter().map(|kind| format!("`{}` {}.", kind.name, kind.help)).collect::<Vec<_>>().join(" ")
+        let explain = |is_opt_in: bool| {
+            let kinds = KINDS.iter().filter(|kind| kind.has(KindTrait::OptIn) == is_opt_in);
+            kinds.map(|kind| format!("`{}` {}.", kind.name, kind.help)).collect::<Vec<_>>().join(" ")
+        };
+        format!(
+            "`all`, also named `survivable`, selects the kinds that a correct system must survive, as far as the \
+             servers support them: {} It does not select these: {}",
+            explain(false),
+            explain(true)
+        )
     }
 }
 
 /// The kinds of faults of a search. Displayed, it is the shortest value of `--faults` that selects them.
 #[derive(Clone, Debug, PartialEq)]
-pub struct FaultKinds(Vec<&'static FaultKind>);
+pub struct FaultKinds {
+    /// In the order of [`KINDS`].
+    selected: Vec<&'static FaultKind>,
+    /// Those of them that the user has named.
+    required: Vec<&'static FaultKind>,
+}
 
 impl FaultKinds {
-    /// Returns these kinds and those that they include.
+    /// Returns the kinds that these values of `--faults` select.
     #[must_use]
-    pub fn of(named: &[&'static FaultKind]) -> Self {
-        let is_selected = |kind: &&FaultKind| named.iter().any(|it| it == kind || it.includes.contains(kind));
-        Self(KINDS.iter().copied().filter(is_selected).collect())
+    pub fn chosen(choices: &[FaultChoice]) -> Self {
+        let is_named = |kind: &&'static FaultKind| choices.contains(&FaultChoice::Kind(kind));
+        let has_all = choices.contains(&FaultChoice::All);
+        let is_selected = |kind: &&'static FaultKind| is_named(kind) || has_all && !kind.has(KindTrait::OptIn);
+        Self {
+            selected: KINDS.iter().copied().filter(is_selected).collect(),
+            required: KINDS.iter().copied().filter(is_named).collect(),
+        }
+    }
+
+    /// Returns exactly these kinds.
+    pub(crate) fn of(kinds: &[&'static FaultKind]) -> Self {
+        Self::chosen(&Vec::from_iter(kinds.iter().copied().map(FaultChoice::Kind)))
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &'static FaultKind> {
+        self.selected.iter().copied()
     }
 
     pub(crate) fn contains(&self, kind: &FaultKind) -> bool {
-        self.0.contains(&kind)
+        self.selected.contains(&kind)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.selected.is_empty()
     }
 
     fn any_has(&self, wanted: KindTrait) -> bool {
-        self.0.iter().any(|kind| kind.traits.contains(&wanted))
+        self.iter().any(|kind| kind.has(wanted))
     }
 
-    /// Returns those of the kinds that end no server.
-    pub(crate) fn sparing_servers(&self) -> Self {
-        let mut kinds = self.0.clone();
-        kinds.retain(|kind| !kind.traits.contains(&KindTrait::EndsServers));
-        Self(kinds)
+    /// Returns the kinds that never inject a fault of this one.
+    pub(crate) fn without(&self, excluded: &FaultKind) -> Self {
+        Self::of(&Vec::from_iter(self.iter().filter(|kind| !kind.covers(excluded))))
+    }
+
+    /// Returns the kinds that are not harsher than this one.
+    pub(crate) fn up_to(&self, harshest: &FaultKind) -> Self {
+        let milder = KINDS.split_inclusive(|kind| *kind == harshest).next().unwrap_or_default();
+        Self::of(&Vec::from_iter(self.iter().filter(|kind| milder.contains(kind))))
     }
 
     /// Returns whether one of the kinds is drawn only in episodes.
@@ -260,73 +257,85 @@ impl FaultKinds {
         self.any_has(KindTrait::NeedsDisks)
     }
 
-    /// Returns the kinds that no other one includes.
-    fn named(&self) -> impl Iterator<Item = &&'static FaultKind> {
-        self.0.iter().filter(|kind| !self.0.iter().any(|other| other.includes.contains(kind)))
+    /// Returns whether the user has named a kind that needs the supervisor, or simulated disks.
+    pub(crate) fn requires_simulation(&self) -> bool {
+        self.required.iter().any(|kind| kind.has(KindTrait::NeedsEpisodes) || kind.has(KindTrait::NeedsDisks))
     }
 
     /// Stalls begin with the first line of a script, unlike the faults of the nemesis.
     pub(crate) fn has_only_stalls(&self) -> bool {
-        self.0 == [&THREADS]
+        self.selected == [&THREADS]
     }
 
-    /// Returns an error if a plan rules out one of the kinds.
-    pub(crate) fn check(&self, plan: &Plan, cluster: &ClusterShape) -> Result<(), SearchSetupError> {
-        for kind in self.named() {
-            if let Some(obstacle) = (kind.obstacle)(plan, cluster) {
-                return Err(SearchSetupError::UnusableKind { kind: kind.name, obstacle });
-            }
-        }
-        Ok(())
+    /// Returns why the servers cannot have a kind that the user has named.
+    pub(crate) fn unmet_need(&self, cluster: &ClusterShape) -> Option<String> {
+        let describe =
+            |kind: &&FaultKind| Some(format!("`--faults {}` requires {}", kind.name, kind.unmet_need(cluster)?));
+        self.required.iter().find_map(describe)
     }
 
-    /// Returns a notice about the other kinds that apply to a cluster, if there are any.
-    pub(crate) fn untried_notice(&self, cluster: &ClusterShape) -> Option<String> {
-        let mut untried = KINDS.to_vec();
-        untried.retain(|kind| !self.contains(kind) && (kind.is_suggested)(cluster));
-        if untried.is_empty() {
-            return None;
+    /// Returns the kinds that the user has named, and those of the others that the servers support.
+    #[cfg(feature = "processes")]
+    pub(crate) fn supported_by(&self, cluster: &ClusterShape) -> Self {
+        let mut kinds = self.clone();
+        kinds.selected.retain(|kind| self.required.contains(kind) || kind.obstacle(cluster).is_none());
+        kinds
+    }
+
+    /// Returns why no schedule has had a fault of a kind.
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only searches of programs report it"))]
+    pub(crate) fn why_untried(&self, kind: &FaultKind, cluster: &ClusterShape) -> String {
+        if self.contains(kind) {
+            return "no schedule had one".to_owned();
         }
-        let names = untried.iter().map(|kind| kind.description).collect::<Vec<_>>().join(", ");
-        if has_sockets(cluster) {
-            untried.push(&SURVIVABLE);
+        if kind.has(KindTrait::OptIn) {
+            return "they can break a correct system, so --faults must name them".to_owned();
         }
-        let all = Self::of(&[&self.0[..], &untried].concat());
-        Some(format!("faults not tried: {names}; to include them, use `--faults {all}`"))
+        kind.obstacle(cluster).unwrap_or_else(|| "--faults leaves them out".to_owned())
     }
 }
 
 impl Default for FaultKinds {
     fn default() -> Self {
-        Self::of(&[FaultKind::DEFAULT])
+        Self::chosen(&[FaultChoice::All])
     }
 }
 
 impl Display for FaultKinds {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.named().map(|kind| kind.name).collect::<Vec<_>>().join(","))
+        let all = (self.selected != self.required).then_some(FaultChoice::NAMES_OF_ALL[0]);
+        let names: Vec<_> = all.into_iter().chain(self.required.iter().map(|kind| kind.name)).collect();
+        f.write_str(&names.join(","))
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::base::NodeName;
-
     use super::*;
-    use crate::faults::rapid_faults;
 
-    #[test]
-    fn a_selection_has_one_spelling() {
-        assert_eq!(FaultKinds::of(&[&POWER, &NETWORK, &PROCESSES, &POWER]).to_string(), "all,power");
-        assert_eq!(FaultKinds::of(&[&NETWORK, &PROCESSES]), FaultKinds::default());
+    fn kinds(value: &str) -> FaultKinds {
+        FaultKinds::chosen(&Vec::from_iter(value.split(',').map(|name| FaultChoice::named(name).unwrap())))
     }
 
     #[test]
-    fn a_single_server_gets_no_network_faults_and_no_notice_of_them() {
-        let cluster = ClusterShape { servers: vec![NodeName::server(1)], has_packets: true, ..Default::default() };
-        assert!(rapid_faults(&cluster, &FaultKinds::of(&[&NETWORK])).is_empty());
-        assert_eq!(FaultKinds::default().untried_notice(&cluster), None);
-        let notice = FaultKinds::of(&[&POWER]).untried_notice(&cluster).unwrap();
-        assert!(notice.ends_with("`--faults all,power`") && !notice.contains(NETWORK.description), "{notice}");
+    fn a_selection_has_one_spelling() {
+        assert_eq!(kinds("power,network,power").to_string(), "network,power");
+        assert_eq!(kinds("drift,survivable").to_string(), "all,drift");
+        assert_eq!(kinds("survivable"), FaultKinds::default());
+    }
+
+    #[test]
+    fn leaving_out_a_kind_leaves_out_those_that_imply_it() {
+        assert_eq!(kinds("all").without(&PROCESSES).to_string(), "network,resets,packets,clocks");
+        assert_eq!(kinds("network,power,syncs,disks").without(&SYNCS).to_string(), "network,power");
+    }
+
+    #[test]
+    #[cfg(feature = "processes")]
+    fn only_a_named_kind_must_be_supported() {
+        let unsupervised = ClusterShape::default();
+        assert_eq!(kinds("all").supported_by(&unsupervised).selected, [&NETWORK, &PROCESSES]);
+        assert_eq!(kinds("all").unmet_need(&unsupervised), None);
+        assert!(kinds("all,clocks").unmet_need(&unsupervised).unwrap().starts_with("`--faults clocks` requires"));
     }
 }

@@ -20,7 +20,6 @@ pub static FAULTS: &[Fault] = &[NOMINATION, DEPOSITION];
 const NOMINATION: Fault = Fault {
     kind: None,
     rapid: Some(RapidForm {
-        rank: 14,
         weight: 12,
         applies_to: has_consensus,
         switches: &[Nominations],
@@ -44,13 +43,7 @@ fn rapid_nomination(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// The leader is replaced in the middle of a round.
 const DEPOSITION: Fault = Fault {
     kind: Some(&NETWORK),
-    rapid: Some(RapidForm {
-        rank: 15,
-        weight: 12,
-        applies_to: has_links,
-        switches: &[Partitions],
-        inject: rapid_deposition,
-    }),
+    rapid: Some(RapidForm { weight: 12, applies_to: has_links, switches: &[Partitions], inject: rapid_deposition }),
     episode: None,
 };
 

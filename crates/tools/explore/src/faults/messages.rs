@@ -16,13 +16,7 @@ pub static FAULTS: &[Fault] = &[DROP, HOLD, DUPLICATE];
 /// The next message of a type is lost, or all of them.
 const DROP: Fault = Fault {
     kind: Some(&NETWORK),
-    rapid: Some(RapidForm {
-        rank: 1,
-        weight: 8,
-        applies_to: has_typed_messages,
-        switches: &[Losses],
-        inject: rapid_drop,
-    }),
+    rapid: Some(RapidForm { weight: 8, applies_to: has_typed_messages, switches: &[Losses], inject: rapid_drop }),
     episode: None,
 };
 
@@ -35,13 +29,7 @@ fn rapid_drop(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// The next message of a type arrives late, or all of them.
 const HOLD: Fault = Fault {
     kind: Some(&NETWORK),
-    rapid: Some(RapidForm {
-        rank: 2,
-        weight: 12,
-        applies_to: has_typed_messages,
-        switches: &[Delays],
-        inject: rapid_hold,
-    }),
+    rapid: Some(RapidForm { weight: 12, applies_to: has_typed_messages, switches: &[Delays], inject: rapid_hold }),
     episode: None,
 };
 
@@ -56,7 +44,6 @@ fn rapid_hold(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 const DUPLICATE: Fault = Fault {
     kind: Some(&NETWORK),
     rapid: Some(RapidForm {
-        rank: 3,
         weight: 6,
         applies_to: has_typed_messages,
         switches: &[Duplicates],

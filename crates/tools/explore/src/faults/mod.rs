@@ -4,21 +4,21 @@
 //! [testbed], and its form for episodes on a [stage]. The generators only decide when to draw a fault, and when to heal
 //! it.
 //!
-//! Ranks and weights decide what each seed draws. So a new fault belongs to a new [kind](kinds), unless released seeds
-//! may change.
-//!
 //! To add a fault:
 //! 1. In `kinds.rs`, add a `FaultKind`, and list it in `KINDS`. It is the new value of `--faults`.
 //! 2. In the file of its topic, such as `processes.rs`, add a [`Fault`], and list it in `FAULTS`. For each generator, give
-//!    it the next free rank and a function that calls `inject`.
+//!    it a weight and a function that calls `inject`.
 //! 3. If searches have not used its script commands before, add their variants in `action/server.rs` or
 //!    `action/network.rs`. Write their arguments in `Display`. The compiler names the other places, all in that file.
+//!    Name the kind of each in `attribution.rs`.
 //! 4. If the fault lasts, define its heal in the same file. For a server, add an `Impairment`, list it in `ALL`, and name
 //!    it in `facts`. For a link, return the heal from `undo`.
 //! 5. Describe the value in `docs/bugs/exploring.md`, and regenerate the manual, as `CONTRIBUTING.md` describes.
 //!
 //! To inject faults in a fixed order, write a scenario in `episodes/scenarios.rs`.
 
+#[cfg(feature = "processes")]
+pub mod attribution;
 pub mod definition;
 pub mod kinds;
 pub mod shape;
@@ -50,11 +50,11 @@ fn all_faults() -> impl Iterator<Item = &'static Fault> {
     let topics = [
         messages::FAULTS,
         network::FAULTS,
-        leaders::FAULTS,
         processes::FAULTS,
-        power::FAULTS,
-        disks::FAULTS,
         clocks::FAULTS,
+        disks::FAULTS,
+        leaders::FAULTS,
+        power::FAULTS,
     ];
     topics.into_iter().flatten()
 }
@@ -69,11 +69,10 @@ pub fn rapid_faults(cluster: &ClusterShape, kinds: &FaultKinds) -> Vec<(u64, Rap
             Some(switches) => form.switches.iter().any(|switch| switches.draws(*switch)),
         };
         if is_selected && (form.applies_to)(cluster) {
-            forms.push(form);
+            forms.push((form.weight, form.inject));
         }
     }
-    forms.sort_by_key(|form| form.rank);
-    forms.iter().map(|form| (form.weight, form.inject)).collect()
+    forms
 }
 
 /// Returns the faults of these kinds that episodes can inject into a cluster.
@@ -85,7 +84,6 @@ pub fn episode_faults(cluster: &ClusterShape, kinds: &FaultKinds) -> Vec<&'stati
             forms.push(form);
         }
     }
-    forms.sort_by_key(|form| form.rank);
     forms
 }
 
@@ -103,16 +101,6 @@ mod tests {
                 assert!(fault.episode.is_none(), "fault {index}");
                 assert!(!fault.rapid.as_ref().unwrap().switches.is_empty(), "fault {index}");
             }
-        }
-    }
-
-    #[test]
-    fn ranks_of_each_generator_are_consecutive() {
-        let rapid: Vec<_> = all_faults().filter_map(|fault| Some(fault.rapid.as_ref()?.rank)).collect();
-        let episodes: Vec<_> = all_faults().filter_map(|fault| Some(fault.episode.as_ref()?.rank)).collect();
-        for mut ranks in [rapid, episodes] {
-            ranks.sort_unstable();
-            assert_eq!(ranks, Vec::from_iter(1..=ranks.len()), "a new fault gets the rank {}", ranks.len());
         }
     }
 }

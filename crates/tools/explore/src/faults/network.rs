@@ -21,15 +21,8 @@ const PACKET_DELAY: Span = Span::milliseconds(300);
 /// A group of servers is separated from the rest.
 const PARTITION: Fault = Fault {
     kind: Some(&NETWORK),
-    rapid: Some(RapidForm {
-        rank: 4,
-        weight: 16,
-        applies_to: has_links,
-        switches: &[Partitions],
-        inject: rapid_partition,
-    }),
+    rapid: Some(RapidForm { weight: 16, applies_to: has_links, switches: &[Partitions], inject: rapid_partition }),
     episode: Some(EpisodeForm {
-        rank: 1,
         weight: 10,
         applies_to: has_links,
         effect: Effect::Silences,
@@ -99,7 +92,6 @@ const PARTIAL_PARTITION: Fault = Fault {
     kind: Some(&NETWORK),
     rapid: None,
     episode: Some(EpisodeForm {
-        rank: 2,
         weight: 9,
         applies_to: has_links,
         effect: Effect::Other,
@@ -115,15 +107,8 @@ fn episode_partial_partition(stage: &mut Stage<'_>, target: NodeName) -> Result<
 /// A client cannot reach some or all servers.
 const CLIENT_PARTITION: Fault = Fault {
     kind: Some(&NETWORK),
-    rapid: Some(RapidForm {
-        rank: 17,
-        weight: 10,
-        applies_to: has_client_hosts,
-        switches: &[],
-        inject: rapid_client_partition,
-    }),
+    rapid: Some(RapidForm { weight: 10, applies_to: has_client_hosts, switches: &[], inject: rapid_client_partition }),
     episode: Some(EpisodeForm {
-        rank: 3,
         weight: 5,
         applies_to: has_client_hosts,
         effect: Effect::Other,
@@ -158,19 +143,12 @@ fn episode_client_partition(stage: &mut Stage<'_>, target: NodeName) -> Result<(
 const LOSSY_LINKS: Fault = Fault {
     kind: Some(&NETWORK),
     rapid: Some(RapidForm {
-        rank: 5,
         weight: 2,
         applies_to: has_links,
         switches: &[Losses, Delays, Duplicates],
         inject: rapid_lossy_links,
     }),
-    episode: Some(EpisodeForm {
-        rank: 4,
-        weight: 2,
-        applies_to: has_peers,
-        effect: Effect::Other,
-        inject: episode_lossy_links,
-    }),
+    episode: Some(EpisodeForm { weight: 2, applies_to: has_peers, effect: Effect::Other, inject: episode_lossy_links }),
 };
 
 /// Lets all links between servers lose, repeat or reorder messages at random, or slows down some.
@@ -208,13 +186,7 @@ fn episode_lossy_links(stage: &mut Stage<'_>, _: NodeName) -> Result<(), Halt> {
 const SLOW_LINKS: Fault = Fault {
     kind: Some(&NETWORK),
     rapid: None,
-    episode: Some(EpisodeForm {
-        rank: 5,
-        weight: 3,
-        applies_to: has_peers,
-        effect: Effect::Other,
-        inject: episode_slow_links,
-    }),
+    episode: Some(EpisodeForm { weight: 3, applies_to: has_peers, effect: Effect::Other, inject: episode_slow_links }),
 };
 
 fn episode_slow_links(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -226,13 +198,7 @@ fn episode_slow_links(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Hal
 const HELD_LINKS: Fault = Fault {
     kind: Some(&PACKETS),
     rapid: None,
-    episode: Some(EpisodeForm {
-        rank: 6,
-        weight: 8,
-        applies_to: has_peers,
-        effect: Effect::Other,
-        inject: episode_held_links,
-    }),
+    episode: Some(EpisodeForm { weight: 8, applies_to: has_peers, effect: Effect::Other, inject: episode_held_links }),
 };
 
 fn episode_held_links(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -255,15 +221,8 @@ pub fn hold_one_direction(stage: &mut Stage<'_>, target: NodeName) -> Result<Sel
 /// TCP connections are reset.
 const CONNECTION_RESET: Fault = Fault {
     kind: Some(&RESETS),
-    rapid: Some(RapidForm {
-        rank: 16,
-        weight: 16,
-        applies_to: has_packets,
-        switches: &[],
-        inject: rapid_connection_reset,
-    }),
+    rapid: Some(RapidForm { weight: 16, applies_to: has_packets, switches: &[], inject: rapid_connection_reset }),
     episode: Some(EpisodeForm {
-        rank: 7,
         weight: 6,
         applies_to: has_connections,
         effect: Effect::Other,

@@ -25,14 +25,8 @@ const DISK_USE_LIMIT: Span = Span::milliseconds(1_100);
 /// One server loses its unsynced writes.
 const CRASH: Fault = Fault {
     kind: Some(&POWER),
-    rapid: Some(RapidForm { rank: 18, weight: 8, applies_to: always, switches: &[], inject: rapid_crash }),
-    episode: Some(EpisodeForm {
-        rank: 12,
-        weight: 5,
-        applies_to: always,
-        effect: Effect::Other,
-        inject: episode_crash,
-    }),
+    rapid: Some(RapidForm { weight: 8, applies_to: always, switches: &[], inject: rapid_crash }),
+    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Other, inject: episode_crash }),
 };
 
 fn rapid_crash(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
@@ -47,14 +41,8 @@ fn episode_crash(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 /// All servers lose their unsynced writes.
 const CRASH_ALL: Fault = Fault {
     kind: Some(&POWER),
-    rapid: Some(RapidForm { rank: 19, weight: 8, applies_to: always, switches: &[], inject: rapid_crash_all }),
-    episode: Some(EpisodeForm {
-        rank: 13,
-        weight: 8,
-        applies_to: always,
-        effect: Effect::Other,
-        inject: episode_crash_all,
-    }),
+    rapid: Some(RapidForm { weight: 8, applies_to: always, switches: &[], inject: rapid_crash_all }),
+    episode: Some(EpisodeForm { weight: 8, applies_to: always, effect: Effect::Other, inject: episode_crash_all }),
 };
 
 /// Replication hides what one server loses, but not what all lose together.
@@ -74,14 +62,8 @@ fn episode_crash_all(stage: &mut Stage<'_>, _: NodeName) -> Result<(), Halt> {
 /// A server crashes after a drawn number of disk calls.
 const CRASH_AT_CALL: Fault = Fault {
     kind: Some(&POWER),
-    rapid: Some(RapidForm { rank: 20, weight: 6, applies_to: always, switches: &[], inject: rapid_crash_at_call }),
-    episode: Some(EpisodeForm {
-        rank: 14,
-        weight: 5,
-        applies_to: always,
-        effect: Effect::Other,
-        inject: episode_crash_at_call,
-    }),
+    rapid: Some(RapidForm { weight: 6, applies_to: always, switches: &[], inject: rapid_crash_at_call }),
+    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Other, inject: episode_crash_at_call }),
 };
 
 /// Lets the power fail between two disk calls, such as a write and its sync. For a dead server these are the calls of
@@ -125,7 +107,7 @@ fn episode_crash_at_call(stage: &mut Stage<'_>, target: NodeName) -> Result<(), 
 /// One or all servers crash during a slow sync.
 const CRASH_DURING_SYNC: Fault = Fault {
     kind: Some(&POWER),
-    rapid: Some(RapidForm { rank: 21, weight: 6, applies_to: always, switches: &[], inject: rapid_crash_during_sync }),
+    rapid: Some(RapidForm { weight: 6, applies_to: always, switches: &[], inject: rapid_crash_during_sync }),
     episode: None,
 };
 
@@ -148,7 +130,7 @@ fn rapid_crash_during_sync(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 /// A server's syncs take time.
 const SLOW_SYNCS: Fault = Fault {
     kind: Some(&POWER),
-    rapid: Some(RapidForm { rank: 22, weight: 2, applies_to: always, switches: &[], inject: rapid_slow_syncs }),
+    rapid: Some(RapidForm { weight: 2, applies_to: always, switches: &[], inject: rapid_slow_syncs }),
     episode: None,
 };
 

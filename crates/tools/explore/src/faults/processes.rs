@@ -18,8 +18,8 @@ pub static FAULTS: &[Fault] = &[KILL, KILL_ALL, PAUSE, STOP, CRASH_WITHIN_STEP];
 /// One server ends without warning.
 const KILL: Fault = Fault {
     kind: Some(&PROCESSES),
-    rapid: Some(RapidForm { rank: 6, weight: 8, applies_to: always, switches: &[Crashes], inject: rapid_kill }),
-    episode: Some(EpisodeForm { rank: 8, weight: 6, applies_to: always, effect: Effect::Other, inject: episode_kill }),
+    rapid: Some(RapidForm { weight: 8, applies_to: always, switches: &[Crashes], inject: rapid_kill }),
+    episode: Some(EpisodeForm { weight: 6, applies_to: always, effect: Effect::Other, inject: episode_kill }),
 };
 
 /// The crash is not [injected](Testbed::inject): the nemesis finds dead servers in the cluster, however they died.
@@ -39,14 +39,8 @@ fn episode_kill(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 /// All servers end without warning.
 const KILL_ALL: Fault = Fault {
     kind: Some(&PROCESSES),
-    rapid: Some(RapidForm { rank: 7, weight: 2, applies_to: always, switches: &[Crashes], inject: rapid_kill_all }),
-    episode: Some(EpisodeForm {
-        rank: 9,
-        weight: 3,
-        applies_to: has_links,
-        effect: Effect::Other,
-        inject: episode_kill_all,
-    }),
+    rapid: Some(RapidForm { weight: 2, applies_to: always, switches: &[Crashes], inject: rapid_kill_all }),
+    episode: Some(EpisodeForm { weight: 3, applies_to: has_links, effect: Effect::Other, inject: episode_kill_all }),
 };
 
 /// Crashes all servers at once. One of them may stay down, so that the others go on without what it knows.
@@ -72,14 +66,8 @@ fn draw_crash_or_kill(testbed: &mut Testbed<'_>) -> fn(SelectedNodes) -> ServerA
 /// A server is suspended, and keeps its state.
 const PAUSE: Fault = Fault {
     kind: Some(&PROCESSES),
-    rapid: Some(RapidForm { rank: 8, weight: 2, applies_to: always, switches: &[Pauses], inject: rapid_pause }),
-    episode: Some(EpisodeForm {
-        rank: 10,
-        weight: 5,
-        applies_to: always,
-        effect: Effect::Silences,
-        inject: episode_pause,
-    }),
+    rapid: Some(RapidForm { weight: 2, applies_to: always, switches: &[Pauses], inject: rapid_pause }),
+    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Silences, inject: episode_pause }),
 };
 
 fn rapid_pause(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
@@ -95,13 +83,7 @@ pub fn episode_pause(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt
 const STOP: Fault = Fault {
     kind: Some(&STOPS),
     rapid: None,
-    episode: Some(EpisodeForm {
-        rank: 11,
-        weight: 8,
-        applies_to: has_packets,
-        effect: Effect::Other,
-        inject: episode_stop,
-    }),
+    episode: Some(EpisodeForm { weight: 8, applies_to: has_packets, effect: Effect::Other, inject: episode_stop }),
 };
 
 fn episode_stop(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -116,13 +98,7 @@ fn episode_stop(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 /// A state machine finishes only a part of a step.
 const CRASH_WITHIN_STEP: Fault = Fault {
     kind: None,
-    rapid: Some(RapidForm {
-        rank: 9,
-        weight: 8,
-        applies_to: always,
-        switches: &[Crashes],
-        inject: rapid_crash_within_step,
-    }),
+    rapid: Some(RapidForm { weight: 8, applies_to: always, switches: &[Crashes], inject: rapid_crash_within_step }),
     episode: None,
 };
 

@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::{NamedServices, NodeName};
 
+use crate::run::live::ServerSupport;
 use crate::switches::SearchSwitches;
 
 /// The cluster that a search injects faults into.
@@ -20,8 +21,7 @@ pub struct ClusterShape {
     pub has_consensus: bool,
     /// Whether messages are IP packets, which have no types.
     pub has_packets: bool,
-    /// Whether a run has shown that the servers of a program have simulated disks.
-    pub can_lose_power: bool,
+    pub support: ServerSupport,
 }
 
 impl ClusterShape {
@@ -37,11 +37,6 @@ impl ClusterShape {
         let is_peer = |other: &NodeName| *other != one && self.services.of(*other) == self.services.of(one);
         self.servers.iter().copied().filter(is_peer).collect()
     }
-}
-
-/// Servers with sockets can lose power only under the supervisor.
-pub fn has_sockets(cluster: &ClusterShape) -> bool {
-    cluster.has_packets && cluster.can_lose_power
 }
 
 pub fn always(_: &ClusterShape) -> bool {

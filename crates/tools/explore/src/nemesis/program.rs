@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use splitbrain_commands::{Script, TABLE, ThreadMode, client_programs, networked_program};
-use splitbrain_core::base::{Draw, NodeName, Rng, Span};
+use splitbrain_commands::{Script, TABLE, ThreadMode, networked_program};
+use splitbrain_core::base::{Draw, Rng, Span};
+use splitbrain_orchestrator::SimulatedCluster;
+use splitbrain_protocols::Protocol;
 use splitbrain_script::{Assignment, Source, parse};
 
 use crate::action::{Action, ClusterSetup, ServerAction, WorkloadSetup};
 use crate::error::SearchSetupError;
-use crate::faults::kinds::{FaultKinds, POWER, THREADS};
+use crate::faults::kinds::{FaultKinds, POWER, STOPS, THREADS};
 use crate::faults::rapid_faults;
 use crate::faults::shape::ClusterShape;
 use crate::faults::testbed::Testbed;
@@ -16,7 +18,7 @@ use crate::nemesis::Nemesis;
 use crate::plan::windows::{DEFAULT_FAULT_TIME, RECOVERY_TIME, SlotFaults, WindowKind};
 use crate::plan::{Origin, Plan, PlanLine, takes_time};
 use crate::run::failure::{FailureCause, ScheduleFailure};
-use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME};
+use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, ServerSupport, parse_schedule};
 use crate::run::traffic::TrafficObserver;
 
 /// The longest time between two checks of a workload's responses.
@@ -25,6 +27,8 @@ const CHECK_INTERVAL: Span = Span::milliseconds(500);
 pub const TAILS: [Span; 3] = [Span::milliseconds(500), Span::seconds(2), Span::seconds(7)];
 /// One of this many schedules continues to the end of its workload, although responses are checked as they come.
 const WHOLE_EVERY: u64 = 5;
+/// After this many seeds, the order of the kinds of faults repeats.
+pub const KIND_CYCLE: u64 = 8;
 
 /// What all schedules of a search have in common. The nemesis adds the faults of one seed.
 #[derive(Clone, Debug)]
@@ -50,20 +54,36 @@ impl ProgramSchedule {
         source.push_line(run);
         let script = parse(&TABLE, &source).map_err(|errors| SearchSetupError::InvalidRunLine(errors.to_string()))?;
         let start = start_servers(servers, networked_program(&script.statements).is_some());
-        // Each seed draws its own rate and clients.
-        let time = DEFAULT_FAULT_TIME + RECOVERY_TIME;
-        let workload = WorkloadSetup { name: workload.to_owned(), rate: 1, time, clients: None };
         let mut plan = Plan::compile(&script);
-        plan.lines.extend([start, Action::Workload(workload)].map(PlanLine::user));
+        plan.lines.extend([start, open_workload(workload)].map(PlanLine::user));
         Self::new(plan, kinds)
     }
 
-    /// Returns the schedules for a user's script.
+    /// Returns the schedules for a user's script. If its last line is a `workload` without options, the search sets them.
     ///
     /// # Errors
     /// The script starts no servers before the faults, or rules out one of the kinds.
     pub fn of_script(script: &Script, kinds: FaultKinds) -> Result<Self, SearchSetupError> {
-        Ok(Self { parameters: script.parameters.clone(), ..Self::new(Plan::compile(script), kinds)? })
+        let mut plan = Plan::compile(script);
+        if let Some(last) = plan.lines.last_mut()
+            && let ["workload", name] = last.to_string().split(' ').collect::<Vec<_>>()[..]
+        {
+            *last = PlanLine::user(open_workload(name));
+        }
+        Ok(Self { parameters: script.parameters.clone(), ..Self::new(plan, kinds)? })
+    }
+
+    /// Makes the built-in servers of a script run this protocol.
+    ///
+    /// # Errors
+    /// The script runs a program.
+    pub fn under(mut self, protocol: &Protocol) -> Result<Self, SearchSetupError> {
+        if self.plan.lines.iter().any(PlanLine::is_run) {
+            return Err(SearchSetupError::ProtocolOfProgram);
+        }
+        let choice = parse_schedule(&format!("protocol {}", protocol.name), None).expect("a valid command");
+        self.plan.set_protocol(choice.statements[0].clone());
+        Ok(self)
     }
 
     fn new(plan: Plan, kinds: FaultKinds) -> Result<Self, SearchSetupError> {
@@ -73,21 +93,26 @@ impl ProgramSchedule {
         let (servers, clients) = nodes.into_iter().partition(|node| node.is_server());
         let statements = plan.statements_before_periods();
         let has_packets = networked_program(&statements).is_some();
-        // Other scripts keep the schedules that their seeds have always had.
-        let has_client_hosts = has_packets
-            && (plan.has_periods() || kinds.needs_episodes() || client_programs(&statements).next().is_some());
-        let client_hosts = if has_client_hosts { clients } else { Vec::new() };
+        let client_hosts = if has_packets { clients } else { Vec::new() };
         let cluster =
             ClusterShape { servers, services: plan.services(), client_hosts, has_packets, ..ClusterShape::default() };
-        kinds.check(&plan, &cluster)?;
-        let needs_supervisor = kinds.needs_episodes().then(|| format!("`--faults {kinds}`"));
-        Ok(Self { plan, cluster, kinds, needs_supervisor, parameters: Vec::new() })
+        if kinds.contains(&THREADS) {
+            check_stalls(&plan)?;
+        }
+        Ok(Self { plan, cluster, kinds, needs_supervisor: None, parameters: Vec::new() })
     }
 
-    /// Returns a notice about the kinds of faults that apply to these servers, but are not drawn.
-    #[must_use]
-    pub fn untried_notice(&self, can_lose_power: bool) -> Option<String> {
-        self.kinds.untried_notice(&ClusterShape { can_lose_power, ..self.cluster.clone() })
+    /// Returns the schedules for servers with this support, which a run has shown.
+    #[cfg(feature = "processes")]
+    pub(crate) fn narrowed_to(&self, support: ServerSupport) -> Self {
+        let mut schedule = self.clone();
+        schedule.cluster.support = support;
+        schedule.kinds = self.kinds.supported_by(&schedule.cluster);
+        // Other servers have no files but those that they report.
+        if schedule.kinds.needs_disks() && support.is_supervised {
+            schedule.plan.sync_installation();
+        }
+        schedule
     }
 
     /// Returns whether the nemesis has a fault of the selected kinds.
@@ -109,7 +134,7 @@ impl ProgramSchedule {
         if self.kinds.contains(&THREADS) {
             all.set_default_threads(ThreadMode::Scripted);
         }
-        if self.plan.generated_workload().is_none() {
+        if !self.plan.is_generated() {
             return vec![all];
         }
         // If several servers fail, any of them may be reported first. A single server gives the same message every time.
@@ -139,6 +164,17 @@ impl ProgramSchedule {
     #[must_use]
     pub fn has_periods(&self) -> bool {
         self.plan.has_periods()
+    }
+
+    /// Returns the kinds of faults of a seed. The first of every eight seeds have only the milder ones, so that a bug
+    /// which needs no others is found without them.
+    pub(crate) fn kinds_of_seed(&self, seed: u64) -> FaultKinds {
+        let kinds = match seed % KIND_CYCLE {
+            1 => self.kinds.up_to(&STOPS),
+            2 => self.kinds.up_to(&POWER),
+            _ => self.kinds.clone(),
+        };
+        if kinds.is_empty() { self.kinds.clone() } else { kinds }
     }
 
     /// Returns the unfilled plan of a seed. Among other faults only half of the seeds have stalls, which slow a run.
@@ -181,7 +217,11 @@ impl ProgramSchedule {
         let timeout = Span::milliseconds(rng.one_of(&[200, 400, 1_000]));
         let mut testbed = Testbed::new(run, self.cluster.clone(), timeout, traffic, rng);
         testbed.no_waits_from_line = no_waits_from_line;
-        fill_windows(&mut Nemesis::new(testbed, rapid_faults(&self.cluster, &self.kinds)), &plan)?;
+        let mut faults = rapid_faults(&self.cluster, &self.kinds_of_seed(seed));
+        if faults.is_empty() {
+            faults = rapid_faults(&self.cluster, &self.kinds);
+        }
+        fill_windows(&mut Nemesis::new(testbed, faults), &plan)?;
         if ends_early { check_tail(run, TAILS[1]) } else { Ok(()) }
     }
 
@@ -196,7 +236,7 @@ impl ProgramSchedule {
         run.perform_ending(&plan.with_faults(&waits).lines[plan.first_slot().position..])
     }
 
-    /// Draws the rate and the clients of a generated workload. The seeds of other plans depend on these draws too.
+    /// Draws the rate and the clients of a workload, if the search chooses them.
     pub(crate) fn draw_load(&self, plan: &mut Plan, rng: &mut Rng) {
         let workload = plan.generated_workload().cloned();
         // An impossible order of responses takes many requests at once. Elsewhere a high rate only makes runs slow.
@@ -223,26 +263,21 @@ impl ProgramSchedule {
         }
         run.perform_lines(&plan.lines[..plan.first_slot().position])?;
         let cluster = run.cluster();
-        if self.needs_supervisor.is_some() || self.kinds.contains(&POWER) {
+        if self.needs_supervisor.is_some() || self.kinds.requires_simulation() {
             for server in &self.cluster.servers {
                 cluster.check_host_supervises(*server, "search with these options")?;
             }
         }
-        run.is_supervised = !cluster.goes_by_wall_clock()
-            && self.cluster.servers.iter().all(|server| cluster.capabilities(*server).supervisor);
+        run.support = self.support_in(cluster);
         if let Some(option) = &self.needs_supervisor
-            && !run.is_supervised
+            && !run.support.is_supervised
         {
             return Err(RunEnd::Invalid(format!(
-                "{option} requires servers that run under the supervisor, in virtual time; `--faults all` works with any server"
+                "{option} requires servers that run under the supervisor, in virtual time"
             )));
         }
-        let obstacle = self.obstacle_to_power_loss(run);
-        run.supports_power_loss = obstacle.is_none();
-        if let Some(obstacle) = obstacle
-            && self.kinds.contains(&POWER)
-        {
-            return Err(RunEnd::Invalid(format!("`--faults power` {obstacle}; `--faults all` kills servers instead")));
+        if let Some(need) = self.kinds.unmet_need(&ClusterShape { support: run.support, ..self.cluster.clone() }) {
+            return Err(RunEnd::Invalid(format!("{need}; `--faults all` selects the kinds that the servers support")));
         }
         run.dependencies = plan.dependencies();
         run.has_stalls = self.kinds.contains(&THREADS);
@@ -252,19 +287,35 @@ impl ProgramSchedule {
         Ok(())
     }
 
-    /// Returns why the servers, which have started, cannot lose power.
-    fn obstacle_to_power_loss(&self, run: &LiveRun) -> Option<String> {
-        let cluster = run.cluster();
-        if cluster.goes_by_wall_clock() {
-            return Some("requires virtual time, but the servers run in real time".to_owned());
+    /// Returns what the servers support, once they have started.
+    fn support_in(&self, cluster: &SimulatedCluster) -> ServerSupport {
+        let servers = || self.cluster.servers.iter().copied();
+        let is_virtual = !cluster.goes_by_wall_clock();
+        let is_supervised = |server| cluster.capabilities(server).supervisor;
+        ServerSupport {
+            is_supervised: is_virtual && servers().all(is_supervised),
+            can_lose_power: is_virtual
+                && servers().all(|server| is_supervised(server) || cluster.can_lose_power(server)),
+            has_idle_disks: false,
         }
-        // A supervisor simulates a disk only if the run has asked for one.
-        let has_disk = |server: NodeName| {
-            cluster.can_lose_power(server) || !self.kinds.contains(&POWER) && cluster.capabilities(server).supervisor
-        };
-        let server = self.cluster.servers.iter().find(|server| !has_disk(**server))?;
-        Some(format!("requires a simulated disk, but {server} is not supervised and does not report its writes"))
     }
+}
+
+/// Returns a workload for which each seed chooses the rate and the clients.
+fn open_workload(name: &str) -> Action {
+    let time = DEFAULT_FAULT_TIME + RECOVERY_TIME;
+    Action::Workload(WorkloadSetup { name: name.to_owned(), rate: 1, time, clients: None })
+}
+
+/// Returns an error unless a search can stall the threads of the servers.
+fn check_stalls(plan: &Plan) -> Result<(), SearchSetupError> {
+    // A program that starts in a period keeps the stalls that the script gives it.
+    let later = if plan.has_periods() { &[] } else { &plan.lines[plan.first_slot().position..] };
+    let lines = || plan.startup().iter().chain(later);
+    if lines().any(|line| line.threads() == Some(ThreadMode::Scripted)) {
+        return Err(SearchSetupError::OwnStalls);
+    }
+    if lines().any(PlanLine::is_run) { Ok(()) } else { Err(SearchSetupError::NoThreads) }
 }
 
 /// Programs that use the node protocol expect Maelstrom's names.
@@ -352,7 +403,6 @@ mod tests {
     use super::*;
     use crate::action::SelectedNodes;
     use crate::action::tests::on;
-    use crate::run::live::parse_schedule;
 
     /// Returns the lines at which a server need not become ready.
     fn premature_waits(schedule: &ProgramSchedule) -> Vec<String> {

@@ -152,7 +152,12 @@ impl Plan {
         self.actions().any(|action| matches!(action, Action::Server(ServerAction::Nominate(_))))
     }
 
-    /// Returns the workload that the search adds if the user has no script.
+    /// Returns whether the user has given only a program, and no script.
+    pub(crate) fn is_generated(&self) -> bool {
+        self.actions().any(|action| matches!(action, Action::Cluster(_) | Action::Nodes(_)))
+    }
+
+    /// Returns the workload if the search chooses its rate, time and clients.
     pub(crate) fn generated_workload(&self) -> Option<&WorkloadSetup> {
         self.actions().find_map(|action| match action {
             Action::Workload(workload) => Some(workload),
@@ -166,6 +171,34 @@ impl Plan {
             if discriminant(&line.action) == discriminant(setup) {
                 line.action.clone_from(setup);
             }
+        }
+    }
+
+    /// Puts a `protocol` command in place of the protocols that the script lists.
+    pub(crate) fn set_protocol(&mut self, choice: Statement) {
+        let lists_protocols =
+            |line: &&mut PlanLine| line.statement().is_some_and(|it| !it.action.facts().protocols.is_empty());
+        let mut has_command = false;
+        for line in self.lines.iter_mut().filter(lists_protocols) {
+            let mut statement = line.statement().expect("it lists protocols").clone();
+            if statement.command.name == choice.command.name {
+                has_command = true;
+                statement = choice.clone();
+            } else {
+                statement.set_option("protocol", None);
+            }
+            *line = statement.into();
+        }
+        if !has_command {
+            self.insert(1, choice.into());
+        }
+    }
+
+    /// Inserts a line before the first window.
+    fn insert(&mut self, index: usize, line: PlanLine) {
+        self.lines.insert(index, line);
+        for slot in self.windows.iter_mut().flat_map(|window| &mut window.slots) {
+            slot.position += 1;
         }
     }
 

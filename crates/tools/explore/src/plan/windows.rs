@@ -119,6 +119,19 @@ impl Plan {
         FaultWindow { kind: WindowKind::Default, slots: vec![slot] }
     }
 
+    /// Makes the installation of the servers durable: before the first operation of a client, whose write a crash must
+    /// be able to lose, or else before the faults.
+    #[cfg(feature = "processes")]
+    pub(crate) fn sync_installation(&mut self) {
+        let window = self.first_slot().position - usize::from(self.has_periods());
+        let is_operation = |line: &PlanLine| {
+            line.statement().is_some_and(|it| it.and_nested().any(|one| one.action.operation().is_some()))
+        };
+        let is_block = |line: &PlanLine| line.statement().is_some_and(|it| it.command.phase == Phase::Block);
+        let index = self.lines[..window].iter().position(|line| is_operation(line) || is_block(line)).unwrap_or(window);
+        self.insert(index, PlanLine::user(Action::SyncDisks));
+    }
+
     pub(crate) fn has_periods(&self) -> bool {
         self.windows[0].kind == WindowKind::Period
     }
@@ -196,8 +209,8 @@ impl Plan {
                 }
             }
             // A user's script may inject network faults too, which the schedule has healed.
-            let resets_network = self.generated_workload().is_none()
-                || lines[begin..].iter().any(|line| matches!(line.action, Action::Link(_)));
+            let resets_network =
+                !self.is_generated() || lines[begin..].iter().any(|line| matches!(line.action, Action::Link(_)));
             lines.extend(self.recovery_of(&lines[begin..], resets_network));
         }
         lines.extend_from_slice(&self.lines[next..]);

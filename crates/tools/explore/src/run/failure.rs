@@ -138,7 +138,7 @@ impl ScheduleFailure {
         id == symptom || id == short_hash(&[&symptom, &self.values])
     }
 
-    pub(super) fn invalid_script(text: String) -> Self {
+    pub(crate) fn invalid_script(text: String) -> Self {
         Self::new(FailureCause::InvalidScript, Verdict::Mistake.name(), text)
     }
 
@@ -178,6 +178,10 @@ impl ScheduleFailure {
     pub(super) fn of(outcome: &ScriptOutcome, recorder: Option<&HeadlineRecorder>) -> Option<Self> {
         let stopped = |cause, kind| Some(Self::new(cause, kind, outcome.stopped.clone()?));
         match outcome.verdict {
+            // A correct server may refuse the files that a disk error has left.
+            Verdict::Failed | Verdict::NodeFault if outcome.has_refused_start => {
+                Some(Self::of_check(outcome.violations().next()?, recorder))
+            }
             Verdict::Failed => Some(Self::of_check(outcome.failures.first()?, recorder)),
             Verdict::NodeFault => {
                 let mut failure = stopped(FailureCause::NodeFault, Code::NodeFault.name())?;

@@ -132,14 +132,13 @@ impl From<Finding> for SearchGap {
 /// Writes a line such as `undecided: 2 schedules (seeds 3, 7): …`.
 impl Display for SearchGap {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        if self.schedules == 0 {
-            return write!(f, "{}: {}", self.gap.label(), self.gap);
+        write!(f, "{}: ", self.gap.label())?;
+        if self.schedules > 0 {
+            let seeds: Vec<_> = self.seeds.iter().take(MAX_NAMED_SEEDS).map(u64::to_string).collect();
+            let noun = if self.schedules == 1 { "seed" } else { "seeds" };
+            let more = if self.schedules > seeds.len() as u64 { ", …" } else { "" };
+            write!(f, "{} ({noun} {}{more}): ", counted(self.schedules, "schedule"), seeds.join(", "))?;
         }
-        let seeds: Vec<_> = self.seeds.iter().take(MAX_NAMED_SEEDS).map(u64::to_string).collect();
-        let noun = if self.schedules == 1 { "seed" } else { "seeds" };
-        let more = if self.schedules > seeds.len() as u64 { ", …" } else { "" };
-        let schedules = counted(self.schedules, "schedule");
-        write!(f, "{}: {schedules} ({noun} {}{more}): ", self.gap.label(), seeds.join(", "))?;
         if let Some(command) = &self.command {
             write!(f, "`{command}`: ")?;
         }

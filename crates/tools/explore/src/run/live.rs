@@ -42,6 +42,17 @@ impl From<RunError> for RunEnd {
     }
 }
 
+/// What a run has shown about the servers of a program.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ServerSupport {
+    /// Whether all of them run under the supervisor, in virtual time.
+    pub is_supervised: bool,
+    /// Whether all of them have simulated disks, or get them on request.
+    pub can_lose_power: bool,
+    /// Whether the supervisors have watched their data directories, and seen no change.
+    pub has_idle_disks: bool,
+}
+
 /// A run, and the lines that it has executed so far.
 pub struct LiveRun {
     /// The runner, which knows what clients and workloads wait for.
@@ -54,10 +65,7 @@ pub struct LiveRun {
     pub(super) may_flood: bool,
     /// How many of the passed checks say nothing about the faults.
     pub(crate) early_judgments: u64,
-    /// Whether the servers of a program could lose power, if the search asked for that.
-    pub(crate) supports_power_loss: bool,
-    /// Whether all servers run under the supervisor, in virtual time.
-    pub(crate) is_supervised: bool,
+    pub(crate) support: ServerSupport,
     /// The servers that keep their data and their clocks.
     pub(crate) dependencies: BTreeSet<NodeName>,
     /// Whether the search stalls threads.
@@ -77,8 +85,7 @@ impl LiveRun {
             plan: Plan::default(),
             may_flood: false,
             early_judgments: 0,
-            supports_power_loss: false,
-            is_supervised: false,
+            support: ServerSupport::default(),
             has_stalls: false,
             dependencies: BTreeSet::new(),
             load: None,

@@ -19,15 +19,15 @@ use splitbrain_commands::{OnFinding, RunOptions, Runner, ScriptOutcome, run_scri
 use splitbrain_core::base::{SystemError, Verdict};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::Observer;
-use splitbrain_orchestrator::{InMemory, Interruption, ProtocolError, RunError, Spawner};
+use splitbrain_orchestrator::{InMemory, Interruption, ProtocolError, RunError, SimulatedCluster, Spawner};
 use splitbrain_protocols::Protocol;
 
 use crate::plan::Plan;
 use crate::planted::PlantedBug;
 use crate::run::failure::{FailureCause, FirstFailure, ScheduleFailure};
-use crate::run::gaps::{SearchGap, leaves_schedule_undecided};
+use crate::run::gaps::{SearchGap, is_lack_of_evidence, leaves_schedule_undecided};
 use crate::run::headline::HeadlineRecorder;
-use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, may_flood, parse_schedule};
+use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, ServerSupport, may_flood, parse_schedule};
 use crate::run::load::{LoadCounts, LoadGaps, LoadObserver};
 use crate::run::panics::catch_quietly;
 use crate::run::states::{StateCode, StateObserver};
@@ -83,8 +83,6 @@ pub struct ScheduleOutcome {
     pub later_failures: Vec<(Plan, ScheduleFailure)>,
     /// The failures that the user has accepted, which are not in `failure`. Only rounds can have several.
     pub accepted: Vec<ScheduleFailure>,
-    /// The number by which users know the schedule, if the search runs it in another order.
-    pub number: Option<u64>,
     /// Whether the search has no such schedule, and no later one.
     pub is_past_end: bool,
     /// How many steps the nodes took.
@@ -101,10 +99,8 @@ pub struct ScheduleOutcome {
     pub load: LoadGaps,
     /// Whether a program ran in real time, so that the run may not repeat.
     pub uses_wall_clock: bool,
-    /// Whether `--faults power` applies to the servers of a program.
-    pub supports_power_loss: bool,
-    /// Whether the servers of a program run under the supervisor, in virtual time.
-    pub is_supervised: bool,
+    /// Which faults the servers of a program support.
+    pub(crate) support: ServerSupport,
     /// Whether a supervised node reached the step limit. Its steps repeat, so a second run shows whether a busy machine
     /// was the cause.
     pub is_supervised_timeout: bool,
@@ -119,7 +115,6 @@ impl From<SystemError> for ScheduleOutcome {
 }
 
 const NO_FAULT: &str = "no fault had an effect; choose other --faults, or let the nodes exchange messages meanwhile";
-const NO_DISK_CALL: &str = "no server changed anything in {data}, so a crash could lose nothing; keep the data there";
 const NOTHING_TO_CHECK: &str =
     "there was nothing to check during or after the faults; add a check after them, or lengthen the workload";
 
@@ -166,9 +161,7 @@ impl RunConfig {
         }
         let mut run = LiveRun::new(runner, protocol);
         let end = catching_panics(protocol, || driver(&mut run));
-        let LiveRun {
-            mut runner, plan, early_judgments, supports_power_loss, is_supervised, events, may_flood, ..
-        } = run;
+        let LiveRun { mut runner, plan, early_judgments, mut support, mut events, may_flood, .. } = run;
         let mut is_supervised_timeout = false;
         let mut finish = |end| {
             let result = match end {
@@ -199,8 +192,13 @@ impl RunConfig {
         let is_unjudged = failure.is_none() && runner.judgments() <= early_judgments && !assertions.can_fail();
         let is_undecided = runner.gaps().iter().any(leaves_schedule_undecided);
         let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
-        // With state machines the search also chooses the operations, so a user has no remedy.
-        if is_unjudged && protocol.is_none() && !is_undecided {
+        support.has_idle_disks = has_idle_disks(runner.cluster());
+        if runner.cluster().has_refused_start() {
+            // The checks could not end, through no fault of the script.
+            gaps.retain(|it| !is_lack_of_evidence(&it.gap));
+            events.insert("refusals to start after disk errors".to_owned(), 1);
+        } else if is_unjudged && protocol.is_none() && !is_undecided {
+            // With state machines the search also chooses the operations, so a user has no remedy.
             gaps.push(Finding::new(Code::NothingToCheck, NOTHING_TO_CHECK).into());
         }
         let unjudged = u64::from(is_unjudged);
@@ -221,8 +219,7 @@ impl RunConfig {
             gaps,
             is_undecided,
             uses_wall_clock,
-            supports_power_loss,
-            is_supervised,
+            support,
             is_supervised_timeout,
             ..ScheduleOutcome::default()
         }
@@ -236,20 +233,14 @@ impl RunConfig {
         let observers: [Box<dyn Observer>; 3] =
             [Box::new(traffic.clone()), Box::new(states.clone()), Box::new(load.clone())];
         let is_program = self.options.protocol.is_none();
-        let mut has_disks = false;
         let mut has_fault = false;
         let mut drive = |run: &mut LiveRun| {
             run.load = Some(load.clone());
             let end = driver(run, traffic.clone());
             has_fault = traffic.has_fault(run);
-            let cluster = run.cluster();
-            has_disks = cluster.node_names().iter().any(|node| cluster.has_program_disk(*node));
             end
         };
         let mut outcome = self.drive(&mut drive, observers.into_iter().chain(watch).collect());
-        if has_disks && !traffic.has_disk_call() {
-            outcome.gaps.push(Finding::new(Code::IdleDisks, NO_DISK_CALL).into());
-        }
         // In real time, packets are not events. With state machines the search also chooses the operations, and all
         // faults may be switched off.
         if is_program && !outcome.uses_wall_clock && !has_fault {
@@ -279,6 +270,12 @@ impl Replay {
     fn failed(failure: ScheduleFailure) -> Self {
         Self { failure: Some(failure), has_passed: false }
     }
+}
+
+fn has_idle_disks(cluster: &SimulatedCluster) -> bool {
+    let nodes = cluster.node_names();
+    let has_disks = nodes.iter().any(|node| cluster.has_program_disk(*node));
+    has_disks && nodes.iter().all(|node| cluster.disk_calls(*node) == 0)
 }
 
 /// Returns the failure of a run, unless the servers are not to blame.

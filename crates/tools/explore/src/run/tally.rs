@@ -2,7 +2,7 @@
 //!
 //! Only effects count: a fault that met no message is not in the tally.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 
 use serde::{Deserialize, Serialize};
@@ -41,7 +41,10 @@ pub struct Tally {
     /// The calls of a sweep, and what their faults have led to.
     #[serde(default, skip_serializing_if = "CallTally::is_empty")]
     pub calls: CallTally,
-    /// What a pass rests on. Reports of earlier releases do not have it.
+    /// The kinds of faults that the schedules have had.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub kinds: BTreeSet<String>,
+    /// What a pass rests on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub evidence: Option<SearchEvidence>,
 }
@@ -125,6 +128,7 @@ impl Tally {
         self.unjudged += other.unjudged;
         self.gaps.add(&other.gaps);
         self.calls.add(&other.calls);
+        self.kinds.extend(other.kinds.iter().cloned());
         if let Some(evidence) = &other.evidence {
             self.evidence.get_or_insert_default().add(evidence);
         }

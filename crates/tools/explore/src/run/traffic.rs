@@ -87,7 +87,6 @@ struct TrafficNotes {
     also_awaited: Vec<(NodeName, TypeIndex)>,
     is_reached: bool,
     effects: FaultEffects,
-    has_disk_call: bool,
 }
 
 struct KnownType {
@@ -150,11 +149,6 @@ impl TrafficObserver {
         self.0.borrow().effects.include_one_of_search(run)
     }
 
-    /// Returns whether a program has used its simulated disk.
-    pub(crate) fn has_disk_call(&self) -> bool {
-        self.0.borrow().has_disk_call
-    }
-
     /// Sets the messages and the events of a tally.
     pub(crate) fn count_into(&self, tally: &mut Tally) {
         let notes = self.0.borrow();
@@ -167,7 +161,6 @@ impl Observer for TrafficObserver {
     fn observe(&mut self, header: EventHeader, event: &Event<'_>) -> Result<(), SystemError> {
         let mut notes = self.0.borrow_mut();
         notes.effects.note(event);
-        notes.has_disk_call |= matches!(event, Event::Node(_, NodeEvent::DiskCall(_)));
         match event {
             Event::Node(node, event) => notes.note_node(header.at, *node, event),
             Event::Message(message, event) => notes.note_fate(*message, *event),

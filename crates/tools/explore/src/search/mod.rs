@@ -7,19 +7,33 @@ mod baseline;
 #[cfg(feature = "processes")]
 pub mod campaign;
 #[cfg(feature = "processes")]
+pub mod context;
+#[cfg(feature = "processes")]
 pub mod coverage;
 #[cfg(feature = "processes")]
+mod generator;
+#[cfg(feature = "processes")]
+mod machines;
+#[cfg(feature = "processes")]
+pub mod merge;
+#[cfg(feature = "processes")]
 pub mod merge_error;
+#[cfg(feature = "processes")]
+pub mod points;
 #[cfg(feature = "processes")]
 pub mod processes;
 #[cfg(feature = "processes")]
 pub mod program;
 #[cfg(feature = "processes")]
+mod random;
+#[cfg(feature = "processes")]
 pub mod report;
 #[cfg(feature = "processes")]
 pub mod saving;
 #[cfg(feature = "processes")]
-pub mod sweep;
+mod shrinking;
+#[cfg(feature = "processes")]
+mod sweep;
 #[cfg(feature = "processes")]
 mod sweep_trial;
 
@@ -96,8 +110,6 @@ const MAX_AHEAD: u64 = 1_024;
 /// tried schedules begin with the first seed and have no gap. If enough have failed, they end with the last of these.
 /// So the result does not depend on the number of CPUs. Only when the time is over, schedules that failed after a
 /// gap are returned too. `tried` receives every schedule that counts, in the order of the seeds.
-///
-/// In a sweep these seeds are positions, and a [number](ScheduleOutcome::number) names each failure and gap.
 #[must_use]
 pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &ScheduleOutcome) + Send)) -> (Vec<R>, u64) {
     let progress = Progress {
@@ -129,7 +141,7 @@ pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &Sche
                 return;
             }
             log::info!(target: SEARCH, "seed {seed} ends, failure: {:?}", outcome.failure);
-            outcome.tally.gaps.add_schedule(outcome.number.unwrap_or(seed), &outcome.gaps);
+            outcome.tally.gaps.add_schedule(seed, &outcome.gaps);
             if outcome.failure.is_none() && (search.is_over)() {
                 // The run may have been ended early. That it has found nothing proves nothing then.
                 return;
@@ -160,9 +172,8 @@ pub fn search<R: Send>(search: &Search<'_, R>, tried: &mut (dyn FnMut(u64, &Sche
 
 /// Returns the failures of a schedule that no earlier one has had.
 fn counterexamples(seed: u64, outcome: ScheduleOutcome, reported: &mut BTreeSet<String>) -> Vec<Counterexample> {
-    let ScheduleOutcome { plan, failure, failure_id, later_failures, uses_wall_clock, number, .. } = outcome;
+    let ScheduleOutcome { plan, failure, failure_id, later_failures, uses_wall_clock, .. } = outcome;
     let Some(failure) = failure else { return Vec::new() };
-    let seed = number.unwrap_or(seed);
     let mut found = Vec::new();
     if failure_id.is_none_or(|id| reported.insert(id)) {
         found.push(Counterexample { seed, plan, failure, uses_wall_clock });
@@ -225,7 +236,8 @@ impl SharedProgress<'_> {
         }
         found.truncate(state.wanted);
         state.wanted -= found.len();
-        state.is_ended |= state.wanted == 0;
+        // An invalid script or a broken machine would fail the other schedules too.
+        state.is_ended |= state.wanted == 0 || found.iter().any(|it| !it.failure.cause.blames_servers());
         self.has_changed.notify_all();
         found
     }

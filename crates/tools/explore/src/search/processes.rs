@@ -1,8 +1,7 @@
 //! Executes schedules and scripts with servers as processes.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
-use std::time::{Duration, Instant};
 
 use splitbrain_commands::RunOptions;
 use splitbrain_core::base::{Span, SystemError};
@@ -16,7 +15,6 @@ use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
 use crate::run::failure::{FailureCause, ScheduleFailure};
 use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
-use crate::shrink::Counterexample;
 use crate::switches::SearchSwitches;
 
 /// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
@@ -77,35 +75,8 @@ impl ProgramRunner {
         self.confirm_on_new_processes(&mut |run| replay(run, plan, tail, Vec::new())).failure
     }
 
-    /// Shrinks a failing plan, and calls `on_attempt` before each run. Returns `None` if it does not fail again. Also
-    /// returns whether the limit has ended the shrinking.
-    pub fn shrink(
-        &self,
-        found: &Counterexample,
-        schedule: &ProgramSchedule,
-        limit_seconds: Option<u64>,
-        on_attempt: &dyn Fn(),
-    ) -> (Option<Counterexample>, bool) {
-        let (begin, has_failed, is_cut_short) = (Instant::now(), Cell::new(false), Cell::new(false));
-        let run = |plan: &Plan, tail| {
-            if has_failed.get() && limit_seconds.is_some_and(|limit| begin.elapsed() >= Duration::from_secs(limit)) {
-                is_cut_short.set(true);
-                return None;
-            }
-            if has_failed.get() && plan.lacks_reboot() && !found.plan.lacks_reboot() {
-                return None;
-            }
-            on_attempt();
-            // A plan that merely isolates a restarted server would still fail after the bug is fixed.
-            let failure = self.run(plan, tail).filter(|failure| schedule.premature_wait(plan, failure).is_none())?;
-            has_failed.set(true);
-            Some(failure)
-        };
-        (found.shrunk_for_program(schedule, &run, &|plan, tail| self.random_stalls(plan, tail)), is_cut_short.get())
-    }
-
     /// Executes a plan, as [`Self::run`] does, and returns its random stalls.
-    fn random_stalls(&self, plan: &Plan, tail: Option<Span>) -> Vec<StallCommand> {
+    pub(super) fn random_stalls(&self, plan: &Plan, tail: Option<Span>) -> Vec<StallCommand> {
         let recorder = StallRecorder::default();
         // After an error no list of stalls will fail, and the plan keeps its random ones.
         if let Ok(run) = self.next_run() {
@@ -137,30 +108,13 @@ impl ProgramRunner {
         runner.run(plan, None).map(|failure| failure.details.hung).unwrap_or_default()
     }
 
-    /// Shrinks a failing plan of a sweep. Also returns whether the limit has ended the shrinking.
-    pub fn shrink_intercepts(
-        &self,
-        found: &Counterexample,
-        limit_seconds: Option<u64>,
-        on_attempt: &dyn Fn(),
-    ) -> (Counterexample, bool) {
-        let begin = Instant::now();
-        let is_cut_short = Cell::new(false);
-        let shorter = found.with_fewest_intercepts(&|plan| {
-            is_cut_short.set(limit_seconds.is_some_and(|limit| begin.elapsed() >= Duration::from_secs(limit)));
-            if is_cut_short.get() {
-                return None;
-            }
-            on_attempt();
-            self.run(plan, None)
-        });
-        (shorter, is_cut_short.get())
+    /// Returns the options of a run on new processes.
+    pub(super) fn next_options(&self) -> Result<RunOptions, SystemError> {
+        Ok(RunOptions::silent(Box::new(self.processes.for_next_run()?), &self.interruption))
     }
 
     fn next_run(&self) -> Result<RunConfig, SystemError> {
-        let spawner = Box::new(self.processes.for_next_run()?);
-        let options = RunOptions::silent(spawner, &self.interruption);
-        Ok(RunConfig { options, switches: SearchSwitches::whole() })
+        Ok(RunConfig { options: self.next_options()?, switches: SearchSwitches::whole() })
     }
 }
 
@@ -188,6 +142,9 @@ impl Observer for StallRecorder {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+    use std::time::Duration;
+
     use super::*;
 
     #[test]

@@ -47,7 +47,7 @@ pub fn summary_of(failure: &str) -> String {
 
 /// Writes a text to a new file in a directory, and returns its path. If a file with the same text exists, that one is
 /// used.
-pub fn save_new(directory: &Path, name: &Path, text: &str) -> Result<PathBuf, SystemError> {
+fn save_new(directory: &Path, name: &Path, text: &str) -> Result<PathBuf, SystemError> {
     let (stem, extension) =
         (name.file_stem().unwrap_or_default().display(), name.extension().unwrap_or_default().display());
     fs::create_dir_all(directory).map_err(SystemError::while_trying(|| format!("create {}", directory.display())))?;

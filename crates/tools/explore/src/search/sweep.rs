@@ -3,24 +3,30 @@
 //! The later schedules depend on what the screening schedules have seen. So each shard runs all of those, but counts
 //! only its own.
 //!
-//! Users keep the numbers, so the order in which schedules run is a separate *position*. Outages come last among the
-//! screening schedules, and last among the others. They cannot all wait until the end, because the calls that follow
-//! a screened outage decide the later numbers.
+//! The costly schedules, with an outage or a power loss, come last among the screening schedules, and last among the
+//! others.
 
 use std::sync::OnceLock;
-use std::time::Duration;
 
 use splitbrain_commands::InterceptFault;
+use splitbrain_core::base::SystemError;
 use splitbrain_core::finding::{Code, Finding, GapKind};
 
+use crate::error::SearchError;
 use crate::run::ScheduleOutcome;
 use crate::run::call_tally::CallTally;
-use crate::search::SeedRange;
+use crate::search::ScheduleRunner;
 use crate::search::baseline::Baseline;
+use crate::search::context::{CampaignEvent, SearchContext};
+use crate::search::generator::{Generator, NamedFailure};
 use crate::search::processes::ProgramRunner;
-use crate::search::program::ProgramSearch;
-use crate::search::sweep_trial::{SweepSetting, SweptSchedule, execute};
+use crate::search::program::{ProgramSearch, check_startup, report_of_program};
+use crate::search::report::{NeededFaults, SearchReport};
+use crate::search::shrinking::shrink_within_limit;
+use crate::search::sweep_trial::{SweepSetting, SweptSchedule, execute, with_fewest_intercepts};
+use crate::shrink::Counterexample;
 use crate::sweep::catalog::{CallGroup, Parties, split_after_period};
+use crate::sweep::overview::SweepOverview;
 use crate::sweep::rounds::{RoundSupport, pack};
 use crate::sweep::run::RoundCalls;
 use crate::sweep::schedules::{MAX_TRIED_REQUESTS, SweepRound, SweepStage};
@@ -30,26 +36,10 @@ const MAX_CALLS: usize = 500;
 
 const NO_CALLS: &str = "the fault period has no TCP call between two nodes to which these faults apply; run the load in \
                         it, on another node than the servers (a gateway runs on theirs)";
-const DATAGRAMS: &str = "the sweep does not cover UDP; also search with `--faults survivable`";
+const DATAGRAMS: &str = "the sweep does not cover UDP; also search without --calls";
 const LATE_NODES: &str = "the sweep does not cover nodes that join in the fault period; start them before it";
 const IN_SECOND_ROUND: &str =
     "the script fails in its second round; its load and checks must work after earlier rounds";
-
-/// What the run without faults says about the size of a sweep. Calls that only faults bring about add to it.
-pub struct SweepOverview {
-    /// The calls of the fault period, each with the number of its requests.
-    pub calls: Vec<(String, u64)>,
-    /// How many schedules there are. Each starts the application.
-    pub schedules: u64,
-    /// How many rounds they have together. `None` if the script has no rounds.
-    pub rounds: Option<u64>,
-    /// Whether it has none only because a check lacks the number of the round.
-    pub has_check_without_round: bool,
-    /// The real time before the fault period.
-    pub setup_time: Duration,
-    /// The real time of the period and the checks.
-    pub round_time: Duration,
-}
 
 /// A sweep whose run without faults is over.
 pub(super) struct CallSweep<'s> {
@@ -58,30 +48,23 @@ pub(super) struct CallSweep<'s> {
     normal: SweepStage<'s>,
     /// The calls of its second round, if the script has rounds.
     second_round: Option<Vec<CallGroup>>,
-    seeds: SeedRange,
     screening: SweepPhase,
     screened: Vec<OnceLock<SweptSchedule>>,
     later: OnceLock<SweepPhase>,
-    pub overview: SweepOverview,
+    overview: SweepOverview,
 }
 
-/// The screening schedules, or all others.
-#[derive(Default)]
-struct SweepPhase {
-    /// The rounds of each schedule, in the order of their numbers.
-    schedules: Vec<Vec<SweepRound>>,
-    /// Their numbers, in the order in which they run.
-    order: Vec<u64>,
-}
+/// The rounds of each screening schedule, or of each other one, in the order of their numbers.
+type SweepPhase = Vec<Vec<SweepRound>>;
 
 impl<'s> CallSweep<'s> {
     /// Runs the script without faults.
     pub fn begin(
         search: &'s ProgramSearch,
-        seeds: SeedRange,
         findings: usize,
-        runner: &ProgramRunner,
-    ) -> (Self, Baseline) {
+        context: &'s SearchContext<'s>,
+    ) -> Result<(Self, Baseline), SystemError> {
+        let runner = &context.program_runner()?;
         let schedule = &search.schedule;
         let round_support = RoundSupport::of(&schedule.plan);
         let has_rounds = round_support == RoundSupport::Full;
@@ -95,7 +78,7 @@ impl<'s> CallSweep<'s> {
         }
         let mut seen = seen.into_iter();
         let first = seen.next().unwrap_or_default();
-        let setting = setting_of(search, findings, &first);
+        let setting = setting_of(search, findings, &first, context);
         let second = seen.next();
         // The first round also loads code and opens connections.
         let round_time = second.as_ref().unwrap_or(&first).time;
@@ -115,7 +98,6 @@ impl<'s> CallSweep<'s> {
             setting,
             normal,
             second_round,
-            seeds,
             screening: SweepPhase::default(),
             screened: Vec::new(),
             later: OnceLock::new(),
@@ -124,36 +106,29 @@ impl<'s> CallSweep<'s> {
         sweep.plan_screening();
         let baseline = Baseline::of(schedule.plan.seed(), &|_| outcome.clone())
             .with_gaps(sweep.gaps(&first), schedule.plan.seed());
-        (sweep, baseline)
+        if matches!(baseline, Baseline::Searchable(_)) {
+            (context.notify)(CampaignEvent::Surveyed(&sweep.overview));
+        }
+        Ok((sweep, baseline))
     }
 
     fn plan_screening(&mut self) {
-        self.screening = self.phase_of(self.normal.screening(), 0);
-        self.screened = self.screening.schedules.iter().map(|_| OnceLock::new()).collect();
-        let later = self.phase_of(self.normal.after_screening(&[]), self.screened.len());
-        let all = self.screening.schedules.iter().chain(&later.schedules);
+        self.screening = self.phase_of(self.normal.screening());
+        self.screened = self.screening.iter().map(|_| OnceLock::new()).collect();
+        let later = self.phase_of(self.normal.after_screening(&[]));
+        let all = self.screening.iter().chain(&later);
         self.overview.schedules = all.clone().count() as u64;
         if self.second_round.is_some() {
             self.overview.rounds = Some(all.map(|rounds| rounds.len() as u64).sum());
         }
     }
 
-    /// Numbers and orders schedules that follow `earlier` others.
-    fn phase_of(&self, schedules: Vec<SweepRound>, earlier: usize) -> SweepPhase {
-        let schedules: Vec<_> = match &self.second_round {
-            Some(second) => {
-                let (outages, others) = schedules.into_iter().partition(SweepRound::has_outage);
-                [others, outages].into_iter().flat_map(|part| pack(part, &self.normal.groups, second)).collect()
-            }
-            None => schedules.into_iter().map(|schedule| vec![schedule]).collect(),
-        };
-        let mut numbered: Vec<_> = (earlier as u64 + 1..).zip(&schedules).collect();
-        // A search that continues another one must get further with each schedule.
-        if self.seeds.first == 1 {
-            numbered.sort_by_key(|(number, rounds)| (*number > self.seeds.last, rounds[0].has_outage()));
-        }
-        let order = numbered.into_iter().map(|(number, _)| number).collect();
-        SweepPhase { schedules, order }
+    /// Orders schedules by their cost, and packs them into runs if the script has rounds.
+    fn phase_of(&self, mut schedules: Vec<SweepRound>) -> SweepPhase {
+        schedules.sort_by_key(SweepRound::cost);
+        let Some(second) = &self.second_round else { return schedules.into_iter().map(|one| vec![one]).collect() };
+        let parts = schedules.chunk_by(|one, next| one.cost() == next.cost());
+        parts.flat_map(|part| pack(part.to_vec(), &self.normal.groups, second)).collect()
     }
 
     fn gaps(&self, calls: &RoundCalls) -> Vec<Finding> {
@@ -165,7 +140,7 @@ impl<'s> CallSweep<'s> {
                 group.key
             );
             gaps.push(Finding::new(Code::IncompleteSweep, message));
-        } else if self.count() == 0 {
+        } else if self.known_schedules() == 0 {
             gaps.push(Finding::new(Code::NoCalls, NO_CALLS));
         }
         if let Some(call) = parties.late_writes(&calls.log).first() {
@@ -196,45 +171,45 @@ impl<'s> CallSweep<'s> {
     }
 
     /// Returns the number of schedules. It grows by those of recovery calls when the screening is over.
-    pub fn count(&self) -> u64 {
-        self.later.get().map_or(self.overview.schedules, |later| (self.screened.len() + later.order.len()) as u64)
+    fn known_schedules(&self) -> u64 {
+        self.later.get().map_or(self.overview.schedules, |later| (self.screened.len() + later.len()) as u64)
     }
 
-    /// Returns the numbers of the schedules in the order in which they run, as far as they are known.
-    fn order(&self) -> impl Iterator<Item = u64> {
-        self.screening.order.iter().chain(self.later.get().into_iter().flat_map(|later| &later.order)).copied()
-    }
-
-    /// Returns the position of a schedule, from 1, if that differs from its number.
-    pub fn position_of(&self, number: u64) -> Option<u64> {
-        let position = self.order().position(|other| other == number)? as u64 + 1;
-        (position != number).then_some(position)
-    }
-
-    /// Returns the lowest number among the schedules that follow this position.
-    pub fn first_after(&self, position: u64) -> Option<u64> {
-        self.order().skip(position as usize).min()
-    }
-
-    /// Executes the schedule at a position, from 1.
-    pub fn run_position(&self, runner: &ProgramRunner, position: u64) -> ScheduleOutcome {
-        let index = (position - 1) as usize;
-        let screening = self.screened.len();
-        if let Some(&number) = self.screening.order.get(index) {
-            let outcome = self.screened(runner, number as usize - 1).outcome.clone();
-            return ScheduleOutcome { number: Some(number), ..outcome };
-        }
-        let later =
-            self.later.get_or_init(|| self.phase_of(self.normal.after_screening(&self.recoveries(runner)), screening));
-        let Some(&number) = later.order.get(index - screening) else {
-            return ScheduleOutcome { is_past_end: true, ..ScheduleOutcome::default() };
+    /// Executes the schedule with a number, from 1.
+    fn run_number(&self, runner: &ProgramRunner, number: u64) -> ScheduleOutcome {
+        let index = (number - 1) as usize;
+        let Some(later_index) = index.checked_sub(self.screened.len()) else {
+            return self.screened(runner, index).outcome.clone();
         };
-        let rounds = &later.schedules[number as usize - 1 - screening];
-        ScheduleOutcome { number: Some(number), ..self.setting.try_rounds(runner, rounds).outcome }
+        let later = self.later.get_or_init(|| self.phase_of(self.normal.after_screening(&self.recoveries(runner))));
+        match later.get(later_index) {
+            Some(rounds) => self.setting.try_rounds(runner, rounds).outcome,
+            None => ScheduleOutcome { is_past_end: true, ..ScheduleOutcome::default() },
+        }
+    }
+
+    /// Returns the faults that a shrunk failure has, and how to sweep without the last of them.
+    fn needs_of(&self, found: &Counterexample) -> NeededFaults {
+        let is_needed = |fault: &InterceptFault| found.plan.intercepts().any(|it| it.fault == fault);
+        let words = self.normal.faults.iter().map(|fault| fault.word);
+        let kinds: Vec<_> = self.normal.faults.iter().filter(|it| is_needed(it)).map(|it| it.word.to_owned()).collect();
+        let others: Vec<_> = words.filter(|word| kinds.last().is_some_and(|last| last != word)).collect();
+        let without = if others.is_empty() { None } else { Some(format!("--calls {}", others.join(","))) };
+        NeededFaults { kinds, without }
+    }
+
+    /// Returns why the sweep has not tried a fault, if it has not.
+    fn why_untried(&self, fault: &'static InterceptFault) -> Option<&'static str> {
+        if !self.normal.faults.contains(&fault) {
+            return Some("--calls leaves them out");
+        }
+        let mut rounds = self.screening.iter().chain(self.later.get().into_iter().flatten()).flatten();
+        let is_planned = rounds.any(|round| round.faults.iter().any(|action| action.fault == fault));
+        if is_planned { None } else { Some("they apply to no call") }
     }
 
     fn screened(&self, runner: &ProgramRunner, index: usize) -> &SweptSchedule {
-        self.screened[index].get_or_init(|| self.setting.try_rounds(runner, &self.screening.schedules[index]))
+        self.screened[index].get_or_init(|| self.setting.try_rounds(runner, &self.screening[index]))
     }
 
     /// Returns the calls that only faults have brought about, for each round of the screening that has passed.
@@ -248,7 +223,48 @@ impl<'s> CallSweep<'s> {
     }
 }
 
-fn setting_of<'s>(search: &'s ProgramSearch, findings: usize, without_faults: &RoundCalls) -> SweepSetting<'s> {
+impl Generator for CallSweep<'_> {
+    fn count(&self) -> Option<u64> {
+        Some(self.known_schedules())
+    }
+
+    fn runner<'r>(&'r self, context: &'r SearchContext<'_>, worker: usize) -> ScheduleRunner<'r> {
+        context.worker(worker, |runner, number| self.run_number(runner, number))
+    }
+
+    fn shrink(&self, found: Counterexample, context: &SearchContext<'_>) -> Result<NamedFailure, SearchError> {
+        check_startup(&found, self.setting.schedule, context)?;
+        let mut found = shrink_within_limit(&found, context, |trials| with_fewest_intercepts(&found, trials))?;
+        found.describe_intercepts();
+        // The ID covers only the calls that shrinking has left.
+        let id = found.failure.id();
+        let needs = self.needs_of(&found);
+        let mut named = report_of_program(found, self.setting.schedule, context)?;
+        named.reported.id = Some(id);
+        named.reported.needs = needs;
+        Ok(named)
+    }
+
+    fn complete(&self, mut report: SearchReport, context: &SearchContext<'_>) -> Result<SearchReport, SearchError> {
+        let count = self.known_schedules();
+        if report.first > 1 || report.last < count {
+            context.warn(format!("--seeds selects only a part of the sweep, which has at least {count} schedules"));
+        }
+        if report.tried.is_some() {
+            let untried =
+                |fault: &'static InterceptFault| Some((fault.word.to_owned(), self.why_untried(fault)?.to_owned()));
+            report.untried = InterceptFault::ALL.into_iter().filter_map(untried).collect();
+        }
+        Ok(report)
+    }
+}
+
+fn setting_of<'s>(
+    search: &'s ProgramSearch,
+    findings: usize,
+    without_faults: &RoundCalls,
+    context: &'s SearchContext<'s>,
+) -> SweepSetting<'s> {
     let parties = Parties::of(&search.schedule.plan);
     let log = &without_faults.log;
     let normal = parties.groups(log);
@@ -262,7 +278,7 @@ fn setting_of<'s>(search: &'s ProgramSearch, findings: usize, without_faults: &R
     SweepSetting {
         schedule: &search.schedule,
         accepted: &search.accepted,
-        shrink_limit: search.shrink_limit,
+        context,
         wants_several_findings: findings > 1,
         known_calls: parties.names(log),
         parties,

@@ -14,7 +14,9 @@ use crate::run::call_tally::{CallResult, CallTally, RequestTally};
 use crate::run::failure::ScheduleFailure;
 use crate::run::gaps::{can_follow_from_faults, gaps_of_both_runs};
 use crate::search::accepted::{AcceptedFailure, identify};
+use crate::search::context::SearchContext;
 use crate::search::processes::ProgramRunner;
+use crate::search::shrinking::ShrinkTrials;
 use crate::shrink::Counterexample;
 use crate::sweep::catalog::{CallGroup, Parties, split_after_period};
 use crate::sweep::run::{RoundCalls, run_rounds};
@@ -28,8 +30,7 @@ pub(super) struct SweepSetting<'s> {
     pub schedule: &'s ProgramSchedule,
     pub parties: Parties,
     pub accepted: &'s [AcceptedFailure],
-    /// The seconds of real time that shrinking one failure may take.
-    pub shrink_limit: Option<u64>,
+    pub context: &'s SearchContext<'s>,
     /// Whether the search goes on after a finding.
     pub wants_several_findings: bool,
     /// The calls in the fault period of the run without faults.
@@ -214,7 +215,7 @@ impl Trial<'_> {
             return false;
         };
         let found = Counterexample::new(0, outcome.plan.clone(), failure);
-        let (shorter, _) = self.runner.shrink_intercepts(&found, self.setting.shrink_limit, &|| {});
+        let shorter = with_fewest_intercepts(&found, &ShrinkTrials::new(self.runner, self.setting.context));
         outcome.plan = shorter.plan;
         outcome.failure = Some(shorter.failure);
         true
@@ -243,6 +244,11 @@ impl Trial<'_> {
         sum.states.append(&mut run.states);
         sum.steps += run.steps;
     }
+}
+
+/// Removes the faults that a failure does not need.
+pub(super) fn with_fewest_intercepts(found: &Counterexample, trials: &ShrinkTrials<'_>) -> Counterexample {
+    found.with_fewest_intercepts(&|plan| if trials.admits_attempt() { trials.runner.run(plan, None) } else { None })
 }
 
 /// Executes a run with these faults in its rounds.

@@ -3,28 +3,11 @@
 use crate::action::Action;
 use crate::action::intercept::InterceptAction;
 use crate::plan::{Plan, PlanLine};
-use crate::shrink::shrinker::{ShrinkableLine, Shrinker};
+use crate::shrink::shrinker::Shrinker;
 use crate::shrink::{Attempts, Counterexample, Rerun};
 use crate::sweep::run::calls_of;
 
 const MAX_ATTEMPTS: usize = 60;
-
-/// An `intercept` line with its index, because several rounds may have the same.
-#[derive(Clone, PartialEq)]
-struct InterceptLine {
-    index: usize,
-    action: Action,
-}
-
-impl ShrinkableLine for InterceptLine {
-    fn action(&self) -> &Action {
-        &self.action
-    }
-
-    fn with_action(&self, action: Action) -> Self {
-        Self { action, ..*self }
-    }
-}
 
 impl Counterexample {
     /// Removes `intercept` lines, and the rounds that have none left.
@@ -33,11 +16,10 @@ impl Counterexample {
         if let Some(found) = self.without_faults(&attempts) {
             return found;
         }
-        let fails = &|kept: &[InterceptLine]| !kept.is_empty() && attempts.fails(&with_intercepts(&self.plan, kept));
-        let lines = self.plan.lines.iter().enumerate().filter(|(_, line)| is_intercept(line));
-        let all: Vec<_> = lines.map(|(index, line)| InterceptLine { index, action: line.action.clone() }).collect();
+        let fails = &|kept: &[usize]| !kept.is_empty() && attempts.fails(&with_intercepts(&self.plan, kept));
+        let all: Vec<_> = (0..self.plan.lines.len()).filter(|index| is_intercept(&self.plan.lines[*index])).collect();
         let mut shrinker = Shrinker { items: all.clone(), fails, kept: 0, budget: self.budget(MAX_ATTEMPTS) };
-        shrinker.repeat_steps(&[Shrinker::drop_lines]);
+        shrinker.repeat_steps(&[Shrinker::drop_items]);
         if shrinker.items == all {
             return self.clone();
         }
@@ -73,9 +55,8 @@ fn is_intercept(line: &PlanLine) -> bool {
     matches!(line.action, Action::Intercept(_))
 }
 
-/// Returns a plan with only these `intercept` lines. The last round stays, because it has the failure.
-fn with_intercepts(plan: &Plan, kept: &[InterceptLine]) -> Plan {
-    let kept: Vec<_> = kept.iter().map(|line| line.index).collect();
+/// Returns a plan with only the `intercept` lines that have these indexes. The last round stays, because it has the failure.
+fn with_intercepts(plan: &Plan, kept: &[usize]) -> Plan {
     let lines: Vec<_> = plan.lines.iter().enumerate().collect();
     let parts: Vec<_> = lines.chunk_by(|_, (_, next)| next.action != Action::BeginPeriod).collect();
     let mut result = Vec::new();

@@ -8,7 +8,7 @@ pub mod calls;
 mod machines;
 mod program;
 pub mod repeat;
-mod shrinker;
+pub mod shrinker;
 mod simplification;
 mod stalls;
 

@@ -1,12 +1,12 @@
 //! Shrinks the faults in the windows of a program's plan, and then its stalls.
 
 use splitbrain_core::base::Span;
-use splitbrain_core::fault::{DiskFault, StallCommand};
+use splitbrain_core::fault::StallCommand;
 
-use crate::action::{Action, SelectedNodes, ServerAction, WorkloadSetup, total_wait};
+use crate::action::{Action, ServerAction, WorkloadSetup, total_wait};
 use crate::nemesis::program::{ProgramSchedule, TAILS};
 use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
-use crate::plan::{Origin, Plan};
+use crate::plan::{Plan, PlanLine};
 use crate::run::failure::ScheduleFailure;
 use crate::shrink::shrinker::{ShrinkableLine, Shrinker};
 use crate::shrink::simplification::single_faults;
@@ -40,6 +40,12 @@ impl Counterexample {
         } else {
             found.shrink_faults(schedule, &schedule.plan, found.program_budget(), &run_to_tail)
         };
+        if let Some(plan) = without_disks(&shorter.plan)
+            && let Some(failure) = run(&plan, None)
+            && failure.is_like(&shorter.failure)
+        {
+            return Some(Self { plan, failure, ..shorter });
+        }
         Some(Self { failure: run(&shorter.plan, None).unwrap_or(shorter.failure), ..shorter })
     }
 
@@ -62,15 +68,10 @@ impl Counterexample {
         }
         // While the stalls are random, a plan without a fault gets new ones, which may meet the same race.
         let unfilled = schedule.plan_for_seed(self.seed);
-        let (mut found, runs) = (self.shrink_faults(schedule, &unfilled, budget / 2, run), unfilled.run_numbers());
+        let (found, runs) = (self.shrink_faults(schedule, &unfilled, budget / 2, run), unfilled.run_numbers());
         let fails_with = |stalls: &[StallCommand]| fails(&found.plan.with_stalls(stalls, &runs));
         let Some(stalls) = fewest_stalls(stalls_of(&found.plan), &fails_with) else { return found };
         let stalls = without_incarnations(stalls, &fails_with);
-        // A recovery without `network reset` counts among the faults here. The scripts of released seeds depend on it.
-        let recovery = found.plan.lines.iter_mut().filter(|line| line.origin == Origin::Recovery);
-        for line in recovery.take_while(|line| line.action != Action::RESET_NETWORK) {
-            line.origin = Origin::Fault;
-        }
         let found =
             found.shrink_faults(schedule, &unfilled, budget / 2, &|plan| run(&plan.with_stalls(&stalls, &runs)));
         Self { plan: found.plan.with_stalls(&stalls, &runs), ..found }
@@ -95,13 +96,7 @@ impl Counterexample {
         }
         let unfilled = Plan { recovery: self.plan.recovery.clone(), ..unfilled.with_seed(self.seed) };
         let attempts = Attempts::new(&self.failure, run);
-        let mut faults = self.plan.faults();
-        // A script has simulated disks only if a line uses them. This one is removed unless the failure needs them.
-        if schedule.kinds.needs_disks() && !faults.values().flatten().any(uses_disks) {
-            let first = faults.entry(unfilled.first_slot().position).or_default();
-            let index = if unfilled.has_periods() { 0 } else { first.len() };
-            first.insert(index, ServerAction::Disk(SelectedNodes::All, DiskFault::Heal).into());
-        }
+        let faults = self.plan.faults();
         let plan = if unfilled.has_periods() {
             shrink_periods(&unfilled, &faults, budget, &attempts)
         } else {
@@ -119,8 +114,18 @@ fn is_restart(action: &Action) -> bool {
     matches!(action, Action::Server(ServerAction::Restart(_) | ServerAction::RestartWithoutWait(_)))
 }
 
-fn uses_disks(action: &Action) -> bool {
-    matches!(action, Action::Server(action) if action.facts().uses_disks)
+/// Returns the plan without the sync of the installation, unless a fault may need it, or it has none.
+fn without_disks(plan: &Plan) -> Option<Plan> {
+    let uses_disks = |action: &Action| matches!(action, Action::Server(action) if action.facts().uses_disks);
+    let has_user_faults =
+        |line: &PlanLine| line.statement().is_some_and(|it| ["crash", "intercept"].contains(&it.command.name));
+    let index = plan.actions().position(|action| *action == Action::SyncDisks)?;
+    if plan.actions().any(uses_disks) || plan.lines.iter().any(has_user_faults) {
+        return None;
+    }
+    let mut shorter = plan.clone();
+    shorter.lines.remove(index);
+    Some(shorter)
 }
 
 /// Returns whether an action starts the servers or the workload for a user who has no script.
@@ -310,8 +315,8 @@ mod tests {
     use super::*;
     use crate::action::LinkAction::{Cut, Mend};
     use crate::action::script_of;
-    use crate::action::tests::{between, on, wait_ms};
-    use crate::faults::kinds::{FaultKinds, POWER};
+    use crate::action::tests::{between, wait_ms};
+    use crate::faults::kinds::FaultKinds;
     use crate::run::failure::FailureCause;
     use crate::run::live::parse_schedule;
 
@@ -320,13 +325,6 @@ mod tests {
         let plan = schedule.plan.with_faults(&[(slot, faults.to_vec())].into());
         let found = Counterexample::new(1, plan, ScheduleFailure::new(FailureCause::Check, "stale", String::new()));
         script_of(&found.completed(schedule).plan.faults()[&slot])
-    }
-
-    #[test]
-    fn a_schedule_without_a_crash_keeps_its_simulated_disks() {
-        let schedule = ProgramSchedule::of_program("run \"store\"", 1, "echo", FaultKinds::of(&[&POWER])).unwrap();
-        assert_eq!(completed(&schedule, &[on(ServerAction::Kill, 1)]), "kill s1\ndisk all heal\n");
-        assert_eq!(completed(&schedule, &[on(ServerAction::Crash, 1)]), "crash s1\n");
     }
 
     #[test]

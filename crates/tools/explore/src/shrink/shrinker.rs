@@ -1,6 +1,4 @@
 //! Delta debugging on a list, within a budget of attempts.
-//!
-//! The first candidate that fails is taken, so the order of attempts is part of what a seed finds.
 
 use std::ops::Range;
 
@@ -55,6 +53,18 @@ impl<T: Clone + PartialEq> Shrinker<'_, T> {
             }
         }
         false
+    }
+
+    /// Removes all items at once, then halves of them, and so on.
+    #[cfg(feature = "processes")]
+    pub fn drop_items(&mut self) {
+        let mut size = self.items.len() - self.kept;
+        while size > 0 {
+            for range in self.ranges(self.items.len(), size) {
+                self.replace(range, &[]);
+            }
+            size /= 2;
+        }
     }
 
     pub fn replace(&mut self, old: Range<usize>, new: &[T]) -> bool {

@@ -11,6 +11,7 @@
 //! samples those.
 
 pub mod catalog;
+pub mod overview;
 pub mod rounds;
 pub mod run;
 pub mod schedules;

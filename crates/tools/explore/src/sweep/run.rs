@@ -41,6 +41,11 @@ pub fn run_rounds(
 ) -> (ScheduleOutcome, Vec<RoundCalls>) {
     let mut unfilled = schedule.plan.clone();
     schedule.draw_load(&mut unfilled, &mut Rng::new(Draw::of(schedule.plan.seed()).named("program")));
+    // Only these runs pay for simulated disks.
+    let has_power_loss = rounds.iter().flatten().any(|action| action.fault.is_power_loss());
+    if has_power_loss {
+        unfilled.sync_installation();
+    }
     let seen = RefCell::new(Vec::new());
     let drive = |run: &mut LiveRun, _| {
         let begin = Instant::now();

@@ -3,8 +3,9 @@
 //! The calls of the run without faults are grouped by calling service, called service and name. The groups are ordered by
 //! their likely purpose: writes, reads, and then session calls such as `PING`.
 //!
-//! 1. *Screening* schedules have one kind of fault at several calls, except session calls. The faults with SIGTERM instead
-//!    run alone, once for each callee. `pause-caller` and `kill-caller` also run alone at each *handover*: a call after
+//! 1. *Screening* schedules have one kind of fault at several calls, except session calls and power losses. The faults
+//!    with SIGTERM instead run alone, once for each callee.
+//!    `pause-caller` and `kill-caller` also run alone at each *handover*: a call after
 //!    which the caller writes to another service.
 //! 2. The *recovery calls* are screened. These are the new calls of a schedule that passed stage 1, and the polls that only
 //!    return data there. The faults that led to them are repeated.
@@ -58,6 +59,16 @@ enum Rank {
     LastFaults { pass: usize },
 }
 
+/// What makes a round run later than the others.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RoundCost {
+    Usual,
+    /// It costs as much as dozens of other faults.
+    Outage,
+    /// It needs simulated disks, and a kill at the same call finds most of what it finds.
+    PowerLoss,
+}
+
 /// The faults of one fault period. If the script has no rounds, this is a whole schedule.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct SweepRound {
@@ -73,9 +84,14 @@ impl SweepRound {
         [&self.causes[..], &self.faults].concat()
     }
 
-    /// Returns whether it has an outage, which costs as much as dozens of other faults.
-    pub fn has_outage(&self) -> bool {
-        self.causes.iter().chain(&self.faults).any(|action| *action.fault == InterceptFault::OUTAGE)
+    /// Returns the cost of its most costly fault.
+    pub fn cost(&self) -> RoundCost {
+        let cost_of = |action: &InterceptAction| match action.fault {
+            fault if fault.is_power_loss() => RoundCost::PowerLoss,
+            fault if *fault == InterceptFault::OUTAGE => RoundCost::Outage,
+            _ => RoundCost::Usual,
+        };
+        self.causes.iter().chain(&self.faults).map(cost_of).max().unwrap_or(RoundCost::Usual)
     }
 
     fn lines(&self) -> Vec<String> {
@@ -95,7 +111,7 @@ impl SweepStage<'_> {
     /// Returns the schedules with many faults of one kind, those that stop each callee, and those at handovers.
     pub fn screening(&self) -> Vec<SweepRound> {
         let mut ranked = Vec::new();
-        for &fault in self.faults {
+        for &fault in self.faults.iter().filter(|fault| !fault.is_power_loss()) {
             let schedules = if STOPS.contains(&fault) { self.once_per_callee(fault) } else { self.combined(fault) };
             for (pass, schedule) in schedules.into_iter().enumerate() {
                 let rank = match pass {

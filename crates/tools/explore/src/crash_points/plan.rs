@@ -5,16 +5,18 @@ use std::ops::RangeInclusive;
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::program_disk::DiskCall;
-use splitbrain_explore::SearchError;
 
-use crate::evidence::Examination;
-use crate::runner::ObservedRun;
-use crate::script::{CrashRewrite, CrashScript};
+use crate::crash_points::evidence::Examination;
+use crate::crash_points::runner::ObservedRun;
+use crate::crash_points::script::{CrashRewrite, CrashScript};
+use crate::error::SearchError;
 
 /// The crash points of one seed.
-pub(super) struct SeedPlan {
+pub(crate) struct SeedPlan {
     pub seed: u64,
     pub rewrite: CrashRewrite,
+    /// Whether each point also gets a torn crash.
+    pub tears: bool,
     /// The name of the crashed server in messages.
     pub server_name: String,
     /// How many crashes of the server precede the tested one.
@@ -34,7 +36,7 @@ pub(super) struct SeedPlan {
 }
 
 /// The moment before a disk call.
-pub(super) struct PlannedPoint {
+pub(crate) struct PlannedPoint {
     pub number: u64,
     /// `None` for the point after the last call.
     pub call: Option<DiskCall>,
@@ -84,6 +86,7 @@ impl SeedPlan {
         Ok(Self {
             seed,
             server_name,
+            tears: rewrite.is_torn,
             rewrite,
             earlier_crashes,
             numbers,

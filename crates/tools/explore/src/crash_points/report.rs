@@ -1,19 +1,19 @@
-//! Groups the crash points that have not passed, and writes the report. `docs/reference/formats.md` describes its fields.
+//! Groups the crash points that have not passed, and describes them. `docs/reference/formats.md` describes its fields.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 use std::path::PathBuf;
 
 use serde::Serialize;
-use splitbrain_core::base::{NodeName, Shard, ShellCommand, Verdict, counted, shell_word};
+use splitbrain_core::base::{NodeName, Shard, counted};
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::finding::{Code, Finding, VerdictPolicy, decide};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::program_disk::{CrashOutcome, DiskCall, DiskLoss, KeptChanges};
 
-use crate::evidence::Examination;
-use crate::outcomes::OutcomeRun;
-use crate::plan::{PlannedPoint, SeedPlan};
-use crate::runner::{ObservedRun, PointFailure};
+use crate::crash_points::evidence::Examination;
+use crate::crash_points::outcomes::OutcomeRun;
+use crate::crash_points::plan::{PlannedPoint, SeedPlan};
+use crate::crash_points::runner::{ObservedRun, PointFailure};
 
 /// How many seeds of a group the text lists, and how many ranges of each. JSON has all.
 const LISTED_SEEDS: usize = 3;
@@ -23,11 +23,9 @@ const HEXADECIMAL_DIGITS: usize = 8;
 /// The most gaps in a report.
 const MAX_GAPS: usize = 20;
 
-/// The result of a sweep. Displayed, it is the report for people.
-#[derive(Serialize)]
+/// The results by crash point. Displayed, it is the undecided points and the totals.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CrashReport {
-    /// The shard, as `I/N`.
-    shard: String,
     /// The number of points in the shard.
     pub points: u64,
     /// How many of them were tested.
@@ -36,17 +34,14 @@ pub struct CrashReport {
     undecided: u64,
     /// Why the sweep proves nothing, although no point may have failed.
     vacuous: Option<String>,
-    /// What the sweep could not test, apart from undecided points.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub gaps: Vec<Finding>,
     evidence: SweepEvidence,
     seeds: Vec<CountedSeed>,
     /// The points that have not passed, in the order of each group's first point.
-    pub groups: Vec<PointGroup>,
+    groups: Vec<PointGroup>,
 }
 
 /// What the result of the tested points rests on.
-#[derive(Default, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 struct SweepEvidence {
     runs: u64,
     checks: CheckCounts,
@@ -58,7 +53,7 @@ struct SweepEvidence {
     excused_failures: u64,
 }
 
-#[derive(Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct CountedSeed {
     seed: u64,
     server: NodeName,
@@ -69,18 +64,18 @@ struct CountedSeed {
 }
 
 /// Points before similar calls, with the same kind of failure.
-#[derive(Serialize)]
-pub struct PointGroup {
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+struct PointGroup {
     #[serde(flatten)]
     key: GroupKey,
     count: u64,
     calls: Vec<SeedCalls>,
     first: FirstPoint,
     /// The file to which the script of the first point was saved.
-    pub saved: Option<PathBuf>,
+    saved: Option<PathBuf>,
 }
 
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 struct GroupKey {
     server: NodeName,
     /// The server as the text names it.
@@ -94,14 +89,14 @@ struct GroupKey {
     is_undecided: bool,
 }
 
-#[derive(Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct SeedCalls {
     seed: u64,
     /// Inclusive ranges.
     ranges: Vec<(u64, u64)>,
 }
 
-#[derive(Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 struct FirstPoint {
     seed: u64,
     number: u64,
@@ -115,26 +110,46 @@ struct FirstPoint {
 }
 
 impl FirstPoint {
-    /// Says what the crash did. A change that has survived may be the problem.
-    fn outcome(&self) -> String {
-        match &self.lost {
-            None => "was not reached".to_owned(),
-            Some(lost) if lost.is_empty() && self.outcome != CrashOutcome::Keeps(KeptChanges::Nothing) => {
-                "kept all changes, synced or not".to_owned()
-            }
-            Some(lost) if self.outcome == CrashOutcome::Keeps(KeptChanges::Names) => {
-                format!("lost {}, but kept all names and truncations", DiskLoss::summary(lost))
-            }
-            Some(lost) => format!("lost {}", DiskLoss::summary(lost)),
-        }
+    fn crash_effect(&self) -> String {
+        effect_of_crash(self.outcome, self.lost.as_deref())
     }
+}
+
+/// Says what a crash did. A change that has survived may be the problem.
+fn effect_of_crash(outcome: CrashOutcome, lost: Option<&[DiskLoss]>) -> String {
+    match lost {
+        None => "was not reached".to_owned(),
+        Some([]) if outcome != CrashOutcome::Keeps(KeptChanges::Nothing) => {
+            "kept all changes, synced or not".to_owned()
+        }
+        Some(lost) if outcome == CrashOutcome::Keeps(KeptChanges::Names) => {
+            format!("lost {}, but kept all names and truncations", DiskLoss::summary(lost))
+        }
+        Some(lost) => format!("lost {}", DiskLoss::summary(lost)),
+    }
+}
+
+/// Returns what the points of one group have in common, as an ID.
+pub(crate) fn group_id(plan: &SeedPlan, point: &PlannedPoint, failure: &PointFailure) -> String {
+    format!("{} {:?} {:?} {}", plan.rewrite.server, masked_call(point), failure.line, failure.kind)
+}
+
+/// Describes the crash of a run that has failed.
+pub(crate) fn describe_crash(plan: &SeedPlan, point: &PlannedPoint, failed: &OutcomeRun) -> String {
+    let server = failed.edited.services().label_of(plan.rewrite.server);
+    let effect = effect_of_crash(failed.outcome, failed.lost.as_deref());
+    format!("the crash of {server} {} {effect}", moment(point.call.as_ref()))
+}
+
+fn masked_call(point: &PlannedPoint) -> Option<String> {
+    point.call.as_ref().map(|call| without_numbers(&call.to_string()))
 }
 
 /// The results so far. They do not depend on the order in which they are added.
 #[derive(Default)]
-pub(super) struct PointResults {
-    pub tested: u64,
-    pub failed: u64,
+pub(crate) struct PointResults {
+    tested: u64,
+    failed: u64,
     undecided: u64,
     /// The numbers of the points of each group, by seed.
     numbers: BTreeMap<GroupKey, BTreeMap<u64, BTreeSet<u64>>>,
@@ -172,7 +187,7 @@ impl PointResults {
         let is_undecided = run.failure.is_none();
         *if is_undecided { &mut self.undecided } else { &mut self.failed } += 1;
         let (seed, server, number) = (plan.seed, plan.rewrite.server, point.number);
-        let before = point.call.as_ref().map(|call| without_numbers(&call.to_string()));
+        let before = masked_call(point);
         let key = GroupKey { server, label: edited.services().label_of(server), before, kind, line, is_undecided };
         self.numbers.entry(key.clone()).or_default().entry(seed).or_default().insert(number);
         if self.first_points.get(&key).is_none_or(|first| (seed, number) < (first.seed, first.number)) {
@@ -240,7 +255,8 @@ fn doubt(plan: &SeedPlan, point: &PlannedPoint, run: &ObservedRun) -> Option<Poi
 }
 
 impl CrashReport {
-    pub(super) fn new(plans: &[SeedPlan], shard: Shard, points: u64, results: PointResults) -> Self {
+    /// Also returns what the sweep could not test, apart from undecided points.
+    pub(crate) fn new(plans: &[SeedPlan], shard: Shard, points: u64, results: PointResults) -> (Self, Vec<Finding>) {
         let have_all_passed = results.have_all_passed();
         let PointResults { tested, failed, undecided, numbers, first_points, mut gaps, mut evidence } = results;
         evidence.disk_calls = plans.iter().map(|plan| plan.numbers.end() - plan.numbers.start()).sum();
@@ -257,57 +273,48 @@ impl CrashReport {
             groups.push(PointGroup { calls: calls.collect(), key, count, first, saved: None });
         }
         groups.sort_by_key(|group| (group.first.seed, group.first.number));
-        let seeds = plans.iter().map(|SeedPlan { seed, rewrite, numbers, .. }| CountedSeed {
+        let seeds = plans.iter().map(|SeedPlan { seed, rewrite, numbers, tears, .. }| CountedSeed {
             seed: *seed,
             server: rewrite.server,
-            torn: rewrite.is_torn,
+            torn: *tears,
             first: *numbers.start(),
             last: *numbers.end(),
         });
-        Self {
-            shard: shard.to_string(),
-            points,
-            tested,
-            failed,
-            undecided,
-            vacuous: why_vacuous(plans, shard, points),
-            gaps: gaps.into_iter().collect(),
-            evidence,
-            seeds: seeds.collect(),
-            groups,
-        }
+        let vacuous = why_vacuous(plans, shard, points);
+        let report = Self { points, tested, failed, undecided, vacuous, evidence, seeds: seeds.collect(), groups };
+        (report, gaps.into_iter().collect())
+    }
+
+    /// Notes the shrunk script of the group that begins with a point, and returns the description of that group.
+    pub(crate) fn attach(&mut self, seed: u64, number: u64, script: &str, saved: Option<PathBuf>) -> Option<String> {
+        let group = self.groups.iter_mut().find(|group| (group.first.seed, group.first.number) == (seed, number))?;
+        script.clone_into(&mut group.first.script);
+        group.saved = saved;
+        Some(group.to_string())
     }
 
     /// Returns what to try next, if the result may mislead.
-    #[must_use]
-    pub fn advice(&self) -> Option<&'static str> {
-        match self.verdict() {
-            Verdict::Failed if self.failed == self.tested && self.tested > 1 => Some(
-                "every crash point fails, so first make sure that the script passes with `kill` in place of `crash`",
-            ),
-            Verdict::Passed if !self.seeds.iter().any(|seed| seed.torn) => {
-                Some("no crash kept only a part of the unsynced writes; add --torn to test that too")
-            }
-            _ => None,
-        }
+    pub(crate) fn advice(&self) -> Option<String> {
+        let advice =
+            "every crash point fails, so first make sure that the script passes with `kill` in place of `crash`";
+        (self.failed == self.tested && self.tested > 1).then(|| advice.to_owned())
     }
 
-    /// Returns the verdict, which is `Passed` only if there are disk calls and every point has passed.
-    #[must_use]
-    pub fn verdict(&self) -> Verdict {
-        decide(&self.findings(), None, VerdictPolicy::default())
-    }
-
-    /// Returns the failures and the gaps of the sweep.
-    #[must_use]
-    pub fn findings(&self) -> Vec<Finding> {
-        let mut findings: Vec<_> = self.groups.iter().map(PointGroup::finding).collect();
+    /// Returns why the points are no pass, even if none of them has failed.
+    pub(crate) fn findings(&self) -> Vec<Finding> {
+        let undecided = self.groups.iter().filter(|group| group.key.is_undecided);
+        let mut findings: Vec<_> = undecided.map(|group| Finding::new(Code::Inconclusive, &group.first.text)).collect();
         findings.extend(self.vacuous.iter().map(|reason| Finding::new(Code::NoCrashPoints, reason)));
         if self.tested < self.points {
             findings.push(Finding::new(Code::IncompleteSweep, "not all crash points were tested"));
         }
-        findings.extend(self.gaps.iter().cloned());
         findings
+    }
+
+    /// Returns what a pass rests on.
+    #[must_use]
+    pub fn grounds(&self) -> String {
+        self.evidence.to_string()
     }
 }
 
@@ -327,37 +334,13 @@ fn why_vacuous(plans: &[SeedPlan], shard: Shard, points: u64) -> Option<String> 
     if points == 0 { Some(format!("shard {shard} has no crash point; use fewer shards")) } else { None }
 }
 
-impl PointGroup {
-    fn finding(&self) -> Finding {
-        let code = if self.key.is_undecided { Code::Inconclusive } else { Code::FailedSchedule };
-        Finding::new(code, &self.first.text)
-    }
-
-    /// Returns a part of a file name that tells the group from the others of its script.
-    #[must_use]
-    pub fn file_word(&self) -> String {
-        format!("{}-seed-{}-call-{}", self.key.server, self.first.seed, self.first.number)
-    }
-
-    /// Returns the script of the first point, with a comment that describes it.
-    #[must_use]
-    pub fn script(&self) -> String {
-        let Self { key, first, .. } = self;
-        format!("# The crash of {} {} {}.\n{}", key.label, moment(first.call.as_ref()), first.outcome(), first.script)
-    }
-}
-
 impl Display for CrashReport {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        for group in &self.groups {
-            writeln!(formatter, "{group}")?;
+        for group in self.groups.iter().filter(|group| group.key.is_undecided) {
+            writeln!(formatter, "{group}\n")?;
         }
         if let Some(reason) = &self.vacuous {
             writeln!(formatter, "undecided: {reason}")?;
-        }
-        if self.verdict() == Verdict::Passed {
-            writeln!(formatter, "no failure found at {}", counted(self.tested, "crash point"))?;
-            writeln!(formatter, "evidence: {}", self.evidence)?;
         }
         let Self { points, tested, failed, undecided, .. } = self;
         let of_all = if tested < points { format!(" of {points}") } else { String::new() };
@@ -387,7 +370,7 @@ impl Display for SweepEvidence {
 
 impl Display for PointGroup {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        let Self { key, count, calls, first, saved } = self;
+        let Self { key, count, calls, first, .. } = self;
         let verdict = if key.is_undecided { "undecided" } else { "failed" };
         let points = counted(*count, "crash point");
         writeln!(formatter, "{verdict}: {points} of {} {}", key.label, moment(key.before.as_ref()))?;
@@ -397,20 +380,8 @@ impl Display for PointGroup {
         if calls.len() > LISTED_SEEDS {
             writeln!(formatter, "  and {}", counted((calls.len() - LISTED_SEEDS) as u64, "more seed"))?;
         }
-        writeln!(formatter, "  the crash at call {} {}", first.number, first.outcome())?;
-        writeln!(formatter, "  {}", first.text.replace('\n', "\n  "))?;
-        let Some(path) = saved else { return Ok(()) };
-        writeln!(
-            formatter,
-            "  saved: {}\n  repeat: {}",
-            shell_word(path),
-            ShellCommand::new("master -v").script(path)
-        )?;
-        // Only programs under the supervisor have crash points.
-        if !key.is_undecided {
-            writeln!(formatter, "  debug: {}", ShellCommand::new("master debug").path(path))?;
-        }
-        Ok(())
+        writeln!(formatter, "  the crash at call {} {}", first.number, first.crash_effect())?;
+        write!(formatter, "  {}", first.text.replace('\n', "\n  "))
     }
 }
 

@@ -12,15 +12,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_commands::{FaultMark, Statement};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::trace::{Event, MessageEnd, NodeEvent, OperationEvent, ScriptEvent};
-use splitbrain_explore::{ExaminedData, is_check};
 use splitbrain_script::{Claim, Phase, Target};
+
+use crate::plan::is_check;
+use crate::run::load::ExaminedData;
 
 /// How a command can name the data directory.
 const DATA_DIRECTORY_NAMES: [&str; 2] = ["{data}", "SPLITBRAIN_DATA"];
 
 /// How close the checks have come to the recovered data.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Examination {
+pub(crate) enum Examination {
     #[default]
     Missing,
     /// A check has looked at a node that knows the data, but perhaps not at the data.
@@ -31,7 +33,7 @@ pub(super) enum Examination {
 
 /// What is known of the data after one crash.
 #[derive(Default)]
-pub(super) struct RecoveredData {
+pub(crate) struct RecoveredData {
     /// `None` until the server is restarted.
     server: Option<NodeName>,
     known_to: BTreeSet<NodeName>,
@@ -105,7 +107,7 @@ impl RecoveredData {
 }
 
 /// A moment at which the script has looked at nodes.
-pub(super) enum Sighting {
+pub(crate) enum Sighting {
     Check(CheckedNodes),
     /// A check of what nodes have printed, which may not depend on their data.
     Output(CheckedNodes),
@@ -125,7 +127,7 @@ impl Sighting {
 
 /// The nodes at which a check looks.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum CheckedNodes {
+pub(crate) enum CheckedNodes {
     Named(Vec<NodeName>),
     AllServers,
 }
@@ -154,7 +156,7 @@ enum Subject {
 
 /// Finds the sightings among the events of a run.
 #[derive(Default)]
-pub(super) struct CheckTracker {
+pub(crate) struct CheckTracker {
     /// The checks of the script, by their line number and text.
     subjects: BTreeMap<(usize, String), Subject>,
     /// The subject of the last line that has begun, if it is a check that is still running.

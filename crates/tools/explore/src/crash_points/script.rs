@@ -4,27 +4,30 @@ use splitbrain_commands::{Script, ScriptedFault, Statement, check, joined_nodes,
 use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::DiskFault;
 use splitbrain_core::wire::program_disk::{CrashOutcome, KeptChanges};
-use splitbrain_explore::{CrashTrigger, Plan, PlanLine, SearchError, SelectedNodes, ServerAction, is_check};
 use splitbrain_script::{Source, SourceSpan};
+
+use crate::action::{CrashTrigger, SelectedNodes, ServerAction};
+use crate::error::SearchError;
+use crate::plan::{Plan, PlanLine, is_check};
 
 /// A script with a plain `crash` line, a restart and a check.
 #[derive(Debug)]
 pub struct CrashScript {
-    pub(super) name: String,
-    pub(super) plan: Plan,
+    pub(crate) name: String,
+    pub(crate) plan: Plan,
     /// The indexes of the lines that crash servers immediately.
-    pub(super) crashes: Vec<usize>,
+    pub(crate) crashes: Vec<usize>,
     /// The index of the last line that can restart a server.
     last_restart: Option<usize>,
     /// The index of the last line that checks something. A workload is checked at the end, if not before.
     last_check: Option<usize>,
     /// The script's own seed.
-    pub(super) seed: u64,
+    pub(crate) seed: u64,
 }
 
 /// How a plain `crash` line becomes a crash at a call.
 #[derive(Debug)]
-pub(super) struct CrashRewrite {
+pub(crate) struct CrashRewrite {
     /// The index of the line.
     pub index: usize,
     pub server: NodeName,
@@ -78,13 +81,13 @@ impl CrashScript {
     }
 
     /// Returns whether a `run` line says how a server shows that it is ready.
-    pub(super) fn has_readiness_condition(&self) -> bool {
+    pub(crate) fn has_readiness_condition(&self) -> bool {
         let mut specs = self.plan.lines.iter().filter_map(|line| line.statement()?.action.node_spec());
         specs.any(|spec| spec.port.is_some() || spec.ready.is_some())
     }
 
     /// Returns an error unless a restart and a check follow the `crash` line with this index.
-    pub(super) fn check_ending(&self, index: usize, server: NodeName) -> Result<(), SearchError> {
+    pub(crate) fn check_ending(&self, index: usize, server: NodeName) -> Result<(), SearchError> {
         if self.last_restart < Some(index) {
             return Err(self.missing_restart(index, server));
         }
@@ -100,7 +103,7 @@ impl CrashScript {
         Ok(())
     }
 
-    pub(super) fn missing_restart(&self, index: usize, server: NodeName) -> SearchError {
+    pub(crate) fn missing_restart(&self, index: usize, server: NodeName) -> SearchError {
         SearchError::Invalid(format!(
             "{}: the server is not restarted after `{}`; before the checks, add:\n  restart {server}",
             self.place(index),
@@ -109,17 +112,17 @@ impl CrashScript {
     }
 
     /// Returns the file and the line number for the line with this index.
-    pub(super) fn place(&self, index: usize) -> String {
+    pub(crate) fn place(&self, index: usize) -> String {
         format!("{}:{}", self.name, self.line_number(index))
     }
 
     /// Returns the number in the user's script of the line with this index. The seed counts as the first line.
-    pub(super) fn line_number(&self, index: usize) -> usize {
+    pub(crate) fn line_number(&self, index: usize) -> usize {
         self.plan.lines[index].statement().map_or(1, |statement| statement.place.line)
     }
 
     /// Returns the plan with this seed in which the server crashes before `call`.
-    pub(super) fn at_call(&self, seed: u64, rewrite: &CrashRewrite, call: u64, outcome: CrashOutcome) -> Plan {
+    pub(crate) fn at_call(&self, seed: u64, rewrite: &CrashRewrite, call: u64, outcome: CrashOutcome) -> Plan {
         let CrashRewrite { index, server, ref others, is_torn, since } = *rewrite;
         // A crash keeps nothing by default, but a line such as `disk all torn` stays in the script.
         let is_default = outcome == CrashOutcome::Keeps(KeptChanges::Nothing) && !is_torn;
@@ -137,7 +140,7 @@ impl CrashScript {
     }
 
     /// Returns the plan with this seed in which the `crash` line also erases all data of the server.
-    pub(super) fn with_data_erased(&self, seed: u64, rewrite: &CrashRewrite) -> Plan {
+    pub(crate) fn with_data_erased(&self, seed: u64, rewrite: &CrashRewrite) -> Plan {
         let mut edited = self.plan.with_seed(seed);
         let wipe = ServerAction::Disk(SelectedNodes::Only(vec![rewrite.server]), DiskFault::Wipe);
         edited.lines.insert(rewrite.index + 1, PlanLine::fault(wipe));
@@ -146,7 +149,7 @@ impl CrashScript {
 
     /// Returns the script of an edited plan. Messages must refer to the user's script, so its lines keep their numbers,
     /// and new ones get that of the line with the index `replaced`.
-    pub(super) fn executable(&self, plan: &Plan, replaced: usize) -> Result<Script, SearchError> {
+    pub(crate) fn executable(&self, plan: &Plan, replaced: usize) -> Result<Script, SearchError> {
         let mut source = Source::empty(self.name.clone());
         for (prefix, line) in plan.prefixed_lines() {
             source.push_line(&format!("{prefix}{line}"));

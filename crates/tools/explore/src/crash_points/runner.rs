@@ -15,26 +15,26 @@ use splitbrain_core::trace::{
 };
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
-use splitbrain_explore::{Plan, SearchError, can_follow_from_faults};
-use splitbrain_orchestrator::Interruption;
-use splitbrain_process::Processes;
 
-use crate::evidence::{CheckTracker, RecoveredData};
-use crate::script::CrashScript;
+use crate::crash_points::evidence::{CheckTracker, RecoveredData};
+use crate::crash_points::script::CrashScript;
+use crate::error::SearchError;
+use crate::plan::Plan;
+use crate::run::gaps::can_follow_from_faults;
 
 /// How many of the last lines of a failed command's output its failure quotes.
 const QUOTED_LINES: usize = 5;
 
 /// Runs scripts on one thread, one after the other.
-pub(super) struct PointRunner<'r> {
+pub(crate) struct PointRunner<'r> {
     pub script: &'r CrashScript,
-    pub processes: Processes,
-    pub interruption: &'r Interruption,
+    /// Returns the options of a run on new processes.
+    pub options: &'r dyn Fn() -> Result<RunOptions, SystemError>,
 }
 
 /// What has happened in a run.
 #[derive(Default)]
-pub(super) struct ObservedRun {
+pub(crate) struct ObservedRun {
     /// The numbered disk calls of each server.
     pub calls: BTreeMap<NodeName, Vec<DiskCall>>,
     pub crashes: Vec<ObservedCrash>,
@@ -53,7 +53,7 @@ pub(super) struct ObservedRun {
 }
 
 /// A power loss.
-pub(super) struct ObservedCrash {
+pub(crate) struct ObservedCrash {
     pub server: NodeName,
     /// The index of the plain `crash` line that has caused it, if one has.
     pub index: Option<usize>,
@@ -63,12 +63,14 @@ pub(super) struct ObservedCrash {
     pub losses: Vec<DiskLoss>,
     /// Whether the run had failed when the line ended.
     pub follows_failure: bool,
+    /// How many lines of the user's plan had begun.
+    pub begun_lines: usize,
     pub data: RecoveredData,
 }
 
 /// Why a run has failed.
 #[derive(Clone, Debug)]
-pub(super) struct PointFailure {
+pub(crate) struct PointFailure {
     /// What failures with the same cause probably share.
     pub kind: String,
     /// The line of the failed check, or `None` if the failure concerns the whole run.
@@ -105,10 +107,10 @@ impl PointRunner<'_> {
         let checks = CheckTracker::new(&script.statements);
         let plan = self.script.plan.clone();
         let recorder = CrashRecorder { run: Rc::clone(&run), plan, checks, ..Default::default() };
-        let spawner = Box::new(self.processes.for_next_run()?);
-        let options = RunOptions { on_finding, ..RunOptions::silent(spawner, self.interruption) };
+        let options = RunOptions { on_finding, ..(self.options)()? };
+        let interruption = options.interruption.clone();
         let outcome = run_script(script, options, vec![Box::new(recorder)]);
-        if self.interruption.early_end().is_some() {
+        if interruption.early_end().is_some() {
             return Ok(None);
         }
         let mut run = run.take();
@@ -164,6 +166,8 @@ struct CrashRecorder {
     /// The servers whose next crash is torn.
     torn: BTreeSet<NodeName>,
     has_failed: bool,
+    /// How many lines of the plan have begun.
+    begun_lines: usize,
 }
 
 impl Observer for CrashRecorder {
@@ -204,9 +208,15 @@ impl CrashRecorder {
         let mut run = self.run.borrow_mut();
         match event {
             ScriptEvent::Command { line, text } => {
-                let next = run.unreached.front().and_then(|index| self.plan.lines[*index].statement());
+                let is_running = |index: &usize| {
+                    let statement = self.plan.lines[*index].statement();
+                    statement.is_some_and(|it| it.place.line == *line && it.canonical_without_may() == *text)
+                };
+                if let Some(index) = (self.begun_lines..self.plan.lines.len()).find(is_running) {
+                    self.begun_lines = index + 1;
+                }
                 self.current = None;
-                if next.is_some_and(|next| next.place.line == *line && next.canonical_without_may() == *text) {
+                if run.unreached.front().is_some_and(is_running) {
                     let calls = run.calls.keys().map(|server| (*server, run.last_call(*server))).collect();
                     self.current = run.unreached.pop_front().map(|index| (index, calls));
                 }
@@ -241,9 +251,16 @@ impl CrashRecorder {
                     None => (None, run.last_call(server)),
                 };
                 let (is_torn, follows_failure) = (self.torn.remove(&server), self.has_failed);
-                let losses = Vec::new();
-                let data = RecoveredData::default();
-                run.crashes.push(ObservedCrash { server, index, calls, is_torn, losses, follows_failure, data });
+                run.crashes.push(ObservedCrash {
+                    server,
+                    index,
+                    calls,
+                    is_torn,
+                    losses: Vec::new(),
+                    follows_failure,
+                    begun_lines: self.begun_lines,
+                    data: RecoveredData::default(),
+                });
             }
             NodeEvent::DiskLost(losses) => {
                 if let Some(crash) = run.last_crash(server) {
@@ -266,6 +283,11 @@ impl CrashRecorder {
 }
 
 impl ObservedRun {
+    /// Returns whether the run has neither failed nor is undecided.
+    pub fn has_passed(&self) -> bool {
+        self.failure.is_none() && !self.gaps.iter().any(Finding::is_undecided)
+    }
+
     /// Returns the crashes of a server, in order.
     pub fn crashes_of(&self, server: NodeName) -> impl Iterator<Item = &ObservedCrash> {
         self.crashes.iter().filter(move |crash| crash.server == server)

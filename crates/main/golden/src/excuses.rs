@@ -1,0 +1,52 @@
+//! Decides whether a failure is one that the script's comments allow: not offered, or known.
+//!
+//! An optional scenario allows a lack of service and an unmet expectation. It allows wrong or lost data, and any other
+//! violation, only if it names the code of that failure.
+
+use splitbrain_commands::ScriptOutcome;
+use splitbrain_core::finding::{Code, Finding};
+
+use crate::cause::cause;
+use crate::difference::visible;
+use crate::outcome::{CaseOutcome, CaseStatus};
+use crate::run::Suite;
+
+const PASSES_AGAIN: &str = "this known failure passes; remove its comment `# master test: known failure`";
+
+/// Gives an outcome the status that the comments of its script call for.
+pub(super) fn apply_marks(suite: &Suite, outcome: &mut CaseOutcome) {
+    let has_failed = matches!(outcome.status, CaseStatus::Failed | CaseStatus::NodeFault | CaseStatus::Differs);
+    if has_failed && is_not_offered(suite, outcome) {
+        let reason = visible(&cause(outcome).unwrap_or_default());
+        return excuse(outcome, CaseStatus::NotOffered, reason);
+    }
+    let Some(reason) = outcome.case.marks.known_failure.clone() else { return };
+    if has_failed {
+        excuse(outcome, CaseStatus::KnownFailure, reason);
+    } else if outcome.status.is_passed() {
+        let gap = Finding::new(Code::KnownFailurePassed, PASSES_AGAIN);
+        let status = CaseStatus::decided([&gap], None, suite.policy);
+        if status.is_failure() {
+            outcome.status = status;
+        }
+        outcome.gaps.push(gap);
+    }
+}
+
+fn is_not_offered(suite: &Suite, outcome: &CaseOutcome) -> bool {
+    let path = outcome.case.script.to_string_lossy();
+    let (Some(allowed), Some(run)) = (&outcome.case.marks.optional, &outcome.run) else { return false };
+    !suite.required.iter().any(|text| path.contains(text)) && only_lacks(run, allowed)
+}
+
+/// Returns whether a run has failed, but only in ways that a correct store may.
+fn only_lacks(run: &ScriptOutcome, allowed: &[Code]) -> bool {
+    let has_failed_as_allowed = run.has_refused_start || run.stop.is_none() && !run.failures.is_empty();
+    has_failed_as_allowed && run.violations().all(|failure| allowed.contains(&failure.finding.code))
+}
+
+fn excuse(outcome: &mut CaseOutcome, status: CaseStatus, reason: String) {
+    let repeat = outcome.repeat.clone();
+    *outcome =
+        CaseOutcome { end: outcome.end, reason: Some(reason), ..CaseOutcome::new(&outcome.case, status, repeat) };
+}
