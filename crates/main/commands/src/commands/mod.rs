@@ -39,6 +39,7 @@ mod resets;
 pub(super) mod run;
 mod server_names;
 mod servers;
+mod service_wait;
 mod services;
 mod settings;
 mod setup;

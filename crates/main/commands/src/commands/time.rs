@@ -5,6 +5,7 @@ use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{CalendarDate, Choice, Choices, CommandInfo, Duration, Factor, Jump, Nodes, Phase, arguments};
 
 use crate::command::{Command, CommandFacts, Statement};
+use crate::commands::service_wait::wait_until_served;
 use crate::execution::wait;
 use crate::roles::resolve_targets;
 use crate::state::Experiment;
@@ -95,8 +96,23 @@ impl Command for SetDate {
 }
 
 arguments! {
-    /// `wait TIME`
-    pub struct Wait { time: Duration }
+    /// `wait TIME [until served]`
+    pub struct Wait {
+        time: Duration,
+        end: Option<WaitCondition> => behind("until"),
+    }
+}
+
+/// What ends a `wait` early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WaitCondition;
+
+impl Choices for WaitCondition {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("served", Self)]
+    }
 }
 
 impl Command for Wait {
@@ -106,17 +122,22 @@ impl Command for Wait {
             aliases: &["sleep"],
             phase: Phase::TakesTime,
             summary: "Advance virtual time by TIME.",
-            details: "Idle time is skipped, so the command takes only the real time needed to process events.",
+            details: "Idle time is skipped, so the command takes only the real time needed to process events.\n\n\
+                      `until served` ends the wait as soon as every running server serves reads, and a write succeeds. \
+                      Use it after a start or a recovery, and never for the duration of a fault. The requests are those \
+                      of the running workload, or else a client sends them for a key of its own. It is no check. The \
+                      whole TIME passes if requests would start commands or be typed at consoles, or if reads may be stale.",
             example: "wait 2s",
             ..CommandInfo::default()
         }
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        wait(experiment, self.time)
+        if self.end.is_some() { wait_until_served(experiment, self.time) } else { wait(experiment, self.time) }
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { may_precede_expected_exit: true, waits_for: Some(self.time), ..CommandFacts::default() }
+        let waits_for = self.end.is_none().then_some(self.time);
+        CommandFacts { may_precede_expected_exit: true, waits_for, ..CommandFacts::default() }
     }
 }

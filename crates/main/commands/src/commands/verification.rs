@@ -16,6 +16,7 @@ mod recovery;
 mod unchecked;
 
 pub use dump_evidence::test_doubtful_dumps;
+pub use recovery::{can_probe, next_probe};
 pub use unchecked::check_the_unchecked;
 
 use splitbrain_checker::consistency::verdict_word;

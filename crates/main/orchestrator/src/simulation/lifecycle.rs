@@ -13,7 +13,7 @@ use crate::hosts::{Beginning, LineCapture, NodeStart, ReadinessProbe, Startup};
 use crate::node_spec::{NodeSpec, ServerProgram};
 use crate::run_error::RunError;
 use crate::runtime::{Capabilities, Runtime};
-use crate::simulation::node::{SimulatedNode, StartRecord};
+use crate::simulation::node::SimulatedNode;
 use crate::simulation::real_time::WallClockRun;
 use crate::simulation::state::SimulatedCluster;
 
@@ -226,7 +226,7 @@ impl SimulatedCluster {
             ));
             self.unreported_gaps.push(Finding::new(Code::DiskModelKept, message));
         }
-        node.start = StartRecord { at: self.now, failed_calls: node.disk.program.failed_calls, is_refused: false };
+        node.note_start(self.now);
         node.runtime = host.runtime();
         node.host = Some(host);
         node.disk.note_setup(disk);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use nix::sys::signal::Signal;
-use splitbrain_core::base::{Incarnation, NodeName, Time};
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::fault::{TrackedFault, UnusedFault};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::ServerRole;
@@ -26,6 +26,9 @@ use crate::node_spec::ServerProgram;
 use crate::queue::EventKey;
 use crate::runtime::{Capabilities, Runtime};
 
+/// A program that exits this soon after its start has not started. Many listen before they read their files.
+const START_TIME: Span = Span::seconds(2);
+
 /// The crashes of one incarnation.
 #[derive(Default)]
 pub(super) struct ProcessCrashes {
@@ -43,6 +46,8 @@ pub(super) struct StartRecord {
     pub at: Time,
     /// How many disk calls of earlier incarnations had failed.
     pub failed_calls: u64,
+    /// Whether no incarnation has got through its start since the last of these calls.
+    pub follows_disk_error: bool,
     pub is_refused: bool,
 }
 
@@ -161,6 +166,22 @@ impl SimulatedNode {
         self.end_is_expected = false;
         self.stop_signal = None;
         self.crashes = ProcessCrashes::default();
+    }
+
+    /// Begins the record of an incarnation.
+    pub fn note_start(&mut self, now: Time) {
+        let failed_calls = self.disk.program.failed_calls;
+        let has_started = self.last_death.is_some_and(|(_, at)| at > self.start.at + START_TIME);
+        let is_unproven = self.start.follows_disk_error && (self.start.is_refused || !has_started);
+        let follows_disk_error = failed_calls > self.start.failed_calls || is_unproven;
+        self.start = StartRecord { at: now, failed_calls, follows_disk_error, is_refused: false };
+    }
+
+    /// Notes that the program has ended by itself, in a way that a disk error can explain.
+    pub fn note_possible_refusal(&mut self, now: Time) {
+        let start = &mut self.start;
+        let has_own_error = self.disk.program.failed_calls > start.failed_calls;
+        start.is_refused |= start.follows_disk_error && !has_own_error && now <= start.at + START_TIME;
     }
 
     pub fn is_alive(&self) -> bool {

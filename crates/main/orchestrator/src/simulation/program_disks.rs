@@ -1,6 +1,6 @@
 //! The disks of supervised programs: passes faults to the supervisors, records their disk calls, and decides crashes.
 
-use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::base::NodeName;
 use splitbrain_core::fault::CrashPoint;
 use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{CallFault, CrashOutcome, DiskOrder};
@@ -12,9 +12,6 @@ use crate::run_error::RunError;
 use crate::simulation::node::SimulatedNode;
 use crate::simulation::state::SimulatedCluster;
 
-/// A program that exits this soon after its start has not started. Many listen before they read their files.
-const START_TIME: Span = Span::seconds(2);
-
 impl SimulatedCluster {
     /// Returns whether a server has exited at its last start, on the files that an earlier disk error has left.
     #[must_use]
@@ -25,9 +22,7 @@ impl SimulatedCluster {
     /// Notes that a program has ended by itself, in a way that a disk error can explain.
     pub(super) fn note_possible_refusal(&mut self, name: NodeName) {
         let now = self.now;
-        let SimulatedNode { start, disk, .. } = self.node(name);
-        let has_only_earlier_errors = start.failed_calls > 0 && start.failed_calls == disk.program.failed_calls;
-        start.is_refused |= has_only_earlier_errors && now - start.at <= START_TIME;
+        self.node(name).note_possible_refusal(now);
     }
 
     /// Returns whether a supervisor simulates the disk of a server, or did so before the server died.

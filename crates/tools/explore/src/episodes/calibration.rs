@@ -39,6 +39,8 @@ pub struct Calibration {
     pub failover: Option<Span>,
     /// Whether a burst of requests has made a server compact its files.
     pub compacts: bool,
+    /// Whether the responses before the first fault were checked, and right.
+    pub has_passed_without_faults: bool,
     #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs have episodes"))]
     pub activity: ActivityNotes,
 }
@@ -62,6 +64,8 @@ impl Calibration {
         if servers.iter().any(|server| observer.stores_data(*server)) {
             self.compacts = provoke_compaction(run, observer)?;
         }
+        run.probe_workload()?;
+        self.has_passed_without_faults = run.runner.judges_workload_so_far() && run.doubts().next().is_none();
         for &server in servers.iter().take(MAX_ISOLATED) {
             let without = |nodes: &[NodeName]| nodes.iter().copied().filter(|it| *it != server).collect::<Vec<_>>();
             if without(&self.addressed).is_empty() || servers.len() == 1 {

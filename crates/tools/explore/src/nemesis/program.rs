@@ -167,11 +167,11 @@ impl ProgramSchedule {
     }
 
     /// Returns the kinds of faults of a seed. The first of every eight seeds have only the milder ones, so that a bug
-    /// which needs no others is found without them.
+    /// which needs no others is found without them. One more has no disk errors, which excuse a failed start.
     pub(crate) fn kinds_of_seed(&self, seed: u64) -> FaultKinds {
         let kinds = match seed % KIND_CYCLE {
             1 => self.kinds.up_to(&STOPS),
-            2 => self.kinds.up_to(&POWER),
+            2 | 6 => self.kinds.up_to(&POWER),
             _ => self.kinds.clone(),
         };
         if kinds.is_empty() { self.kinds.clone() } else { kinds }

@@ -54,6 +54,10 @@ impl<'s> RandomFaults<'s> {
             let support = faults.calibrate(runner);
             faults.schedule = search.schedule.narrowed_to(support);
         }
+        // Such a script has no line that the calibration has not run.
+        if search.schedule.plan.generated_workload().is_some() && faults.calibration.has_passed_without_faults {
+            return Ok((faults, Baseline::Searchable(Vec::new())));
+        }
         let support = Cell::new(ServerSupport::default());
         let baseline = Baseline::of(search.schedule.plan.seed(), &|seed| {
             let outcome = faults.run_without_faults(runner, seed);

@@ -390,7 +390,7 @@ fn last_answer_to_script(experiment: &Experiment, evidence: &Evidence) -> Option
 }
 
 /// Returns a write of a new value to the key that a client has for probes.
-pub(super) fn next_probe(experiment: &mut Experiment, client: NodeName) -> Operation {
+pub fn next_probe(experiment: &mut Experiment, client: NodeName) -> Operation {
     Operation::Put { key: experiment.settings().probe_key(client), value: experiment.system_mut().next_probe_value() }
 }
 
@@ -403,7 +403,7 @@ pub(super) struct FailedProbe {
 }
 
 /// Returns whether a node is a client that can write.
-pub(super) fn can_probe(experiment: &Experiment, node: NodeName) -> bool {
+pub fn can_probe(experiment: &Experiment, node: NodeName) -> bool {
     node.kind == NodeKind::Client
         && experiment.cluster().runs_program(node)
         && experiment.system().offers(node, SystemPart::Put)
