@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures which bugs the scenarios of `master init --suite` find.
+"""Measures which bugs `master test` finds with the suites of `master init --suite`, within a budget of CPU time.
 
 A bug counts as found if a scenario fails with it, and passes without it.
 """
@@ -12,18 +12,17 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from run import variants
+from run import POLL_SECONDS, end, has_exited, process_tree, variants
 
 from suites import HERE, NO_BUG, Stores
 
 ROOT = HERE.parents[1]
 NAIVE = ROOT / "tests" / "trust" / "naive"
 FAILURES = {"failed", "node-fault"}
-# This store replaces a server after 20 s.
-FAILOVER = {"backup": "30s"}
 
 
 @dataclass
@@ -35,14 +34,15 @@ class Store:
     systems: dict[str, str]
 
 
-def stores_in_c(group: str, work: Path) -> list[Store]:
+def stores_in_c(groups: list[str], work: Path) -> list[Store]:
     suite = Stores()
     suite.prepare(set(suite.programs), work)
     subprocess.run(["cc", "-O1", "-Wall", "-static", "-o", "adapter", HERE / "adapter.c"], cwd=work, check=True)
     options = 'agreement consensus port=6379 adapter="./adapter {address}"'
     stores = []
     for program in suite.programs:
-        switches = {bug.name: bug.switch for bug in variants(suite, group) if bug.program == program}
+        bugs = [bug for group in groups for bug in variants(suite, group)]
+        switches = {bug.name: bug.switch for bug in bugs if bug.program == program}
         switches[NO_BUG] = NO_BUG
         systems = {name: f'run "./{program} {{id}} {{data}} {switch}" {options}\n' for name, switch in switches.items()}
         stores.append(Store(program, "consensus", systems))
@@ -62,38 +62,65 @@ def naive_stores(work: Path) -> list[Store]:
     return stores
 
 
-def install_suite(work: Path, store: Store) -> None:
+@dataclass
+class SuiteRun:
+    """`statuses` has the status of each script that has finished."""
+
+    statuses: dict[str, str]
+    cpu_seconds: float
+
+    def having(self, statuses: set[str]) -> list[str]:
+        return [script for script, status in self.statuses.items() if status in statuses]
+
+
+def install_suite(work: Path, store: Store, options: argparse.Namespace) -> None:
     scripts = work / "scripts"
     shutil.rmtree(scripts, ignore_errors=True)
-    shutil.copytree(ROOT / "suites" / store.promise, scripts)
-    if store.name in FAILOVER:
-        settings = scripts / "settings.txt"
-        settings.write_text(re.sub("failover = .*", f"failover = {FAILOVER[store.name]}", settings.read_text()))
+    shutil.copytree(options.suites / store.promise, scripts)
+    with (scripts / "settings.txt").open("a") as settings:
+        settings.write(f"seed {options.seed}\n")
+    for search in scripts.glob("search.txt"):
+        search.write_text(re.sub(r"--shrink-limit \d+", "--shrink-limit 0", search.read_text()))
+        if options.named:
+            search.unlink()
 
 
-def run_suite(master: str, work: Path, store: Store, bug: str, arguments: list[str]) -> dict[str, str]:
-    """Returns the status of each script that has run."""
-    (work / "system.txt").write_text(store.systems[bug])
-    command = [master, "test", "--system", "system.txt", "--format", "json", *arguments]
-    output = subprocess.run(command, cwd=work, stdout=subprocess.PIPE, check=False).stdout
-    lines = [json.loads(line) for line in output.splitlines()]
-    return {line["script"]: line["status"] for line in lines if line["type"] == "script"}
+def run_suite(master: str, work: Path, system: str, arguments: list[str], budget_seconds: float) -> SuiteRun:
+    (work / "system.txt").write_text(system)
+    command = [master, "test", "--system", "system.txt", "--format", "json", "--jobs", "1", *arguments]
+    report = work / "report.jsonl"
+    with report.open("w") as output:
+        process = subprocess.Popen(command, cwd=work, stdout=output)
+    cpu_seconds = 0.0
+    is_over = False
+    while not is_over and cpu_seconds <= budget_seconds:
+        time.sleep(POLL_SECONDS)
+        is_over = has_exited(process.pid)
+        cpu_seconds = max(cpu_seconds, sum(process_tree(process.pid).values()))
+    lines = [json.loads(line) for line in report.read_text().splitlines(keepends=True) if line.endswith("\n")]
+    end(process)
+    return SuiteRun({line["script"]: line["status"] for line in lines if line["type"] == "script"}, cpu_seconds)
 
 
-def count_found(master: str, work: Path, store: Store) -> int:
-    install_suite(work, store)
-    statuses = run_suite(master, work, store, NO_BUG, [])
-    passing = [script for script, status in statuses.items() if status == "passed"]
+def count_found(work: Path, store: Store, options: argparse.Namespace) -> int:
+    install_suite(work, store, options)
+    correct = run_suite(options.master, work, store.systems[NO_BUG], [], float("inf"))
+    passing = correct.having({"passed"})
     if not passing:
         sys.exit(f"{store.name} passes no scenario without a bug")
-    print(f"{store.name} passes {len(passing)} of {len(statuses)} scenarios without a bug", flush=True)
+    failing = " ".join(Path(script).stem for script in correct.having(FAILURES | {"undecided"})) or "none"
+    print(
+        f"{store.name} passes {len(passing)} of {len(correct.statuses)} scenarios without a bug, "
+        f"in {correct.cpu_seconds:.1f} CPU s; failed or undecided: {failing}",
+        flush=True,
+    )
     found = 0
-    for bug in store.systems:
+    for bug, system in store.systems.items():
         if bug == NO_BUG:
             continue
-        statuses = run_suite(master, work, store, bug, ["--fail-fast", *passing])
-        failed = [Path(script).stem for script, status in statuses.items() if status in FAILURES]
-        print(f"  {bug:32} {failed[0] if failed else 'not found'}", flush=True)
+        run = run_suite(options.master, work, system, ["--fail-fast", *passing], options.cpu_seconds)
+        failed = [Path(script).stem for script in run.having(FAILURES)]
+        print(f"  {bug:32} {run.cpu_seconds:5.1f}  {failed[0] if failed else 'not found'}", flush=True)
         found += bool(failed)
     return found
 
@@ -101,12 +128,20 @@ def count_found(master: str, work: Path, store: Store) -> int:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--master", required=True, type=os.path.abspath, metavar="PATH")
-    parser.add_argument("--set", choices=["tuning", "held-out", "naive"], default="tuning")
+    parser.add_argument("--set", nargs="+", choices=[*Stores.sets, "naive"], default=["tuning"])
+    parser.add_argument("--only", metavar="STORE")
+    parser.add_argument("--seed", type=int, default=1, help="the seed of all scenarios")
+    parser.add_argument("--named", action="store_true", help="leave out the search")
+    parser.add_argument("--cpu-seconds", type=float, default=60, help="the budget for each bug")
+    parser.add_argument("--suites", type=Path, default=ROOT / "suites", metavar="DIR", help="of another release")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as temporary:
         work = Path(temporary)
-        stores = naive_stores(work) if options.set == "naive" else stores_in_c(options.set, work)
-        found = sum(count_found(options.master, work, store) for store in stores)
+        groups = [group for group in options.set if group != "naive"]
+        stores = stores_in_c(groups, work) if groups else []
+        stores += naive_stores(work) if "naive" in options.set else []
+        stores = [store for store in stores if options.only in (None, store.name)]
+        found = sum(count_found(work, store, options) for store in stores)
     print(f"found: {found} of {sum(len(store.systems) - 1 for store in stores)}")
 
 
