@@ -136,7 +136,8 @@ static void parse_request(int slot) {
         line++;
     }
     bool is_get = !strncmp(name, "GET\r", 4);
-    bool is_known = is_get || !strncmp(name, "SET\r", 4) || !strncmp(name, "EVAL\r", 5);
+    // adapter.c sends 0 in place of each name.
+    bool is_known = is_get || *name == '0' || !strncmp(name, "SET\r", 4) || !strncmp(name, "EVAL\r", 5);
     consume(&client->input, line - client->input.bytes);
     static const char UNKNOWN_COMMAND[] = "-ERR unknown command\r\n";
     if (!is_known) return extend(&client->output, UNKNOWN_COMMAND, strlen(UNKNOWN_COMMAND));
