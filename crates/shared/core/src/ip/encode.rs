@@ -3,11 +3,13 @@
 //! All have correct lengths and checksums. The source and the destination of a packet must be of the same family,
 //! and its data must fit into one packet.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use etherparse::icmpv4::DestUnreachableHeader;
 use etherparse::icmpv6::DestUnreachableCode;
-use etherparse::{Icmpv4Type, Icmpv6Type, IpDscp, IpEcn, IpHeaders, Ipv4Header, Ipv6Header, PacketBuilder, TcpHeader};
+use etherparse::{
+    Icmpv4Type, Icmpv6Type, IpDscp, IpEcn, IpHeaders, IpNumber, Ipv4Header, Ipv6Header, PacketBuilder, TcpHeader,
+};
 
 use crate::ip::{IpPacket, Marks, Segment};
 
@@ -35,8 +37,25 @@ pub fn tcp_header(flags: u8, sequence: u32, acknowledgement: u32) -> TcpHeader {
 /// Returns the IP packet of a TCP segment. It has the ports of `from` and `to`.
 #[must_use]
 pub fn tcp_packet(from: SocketAddr, to: SocketAddr, marks: Marks, header: TcpHeader, data: &[u8]) -> Vec<u8> {
-    let header = TcpHeader { source_port: from.port(), destination_port: to.port(), ..header };
-    assemble_tcp(ip_header(from.ip(), to.ip(), marks), header, data)
+    // `PacketBuilder` has room for 9 kB of extension headers, which it would copy several times for each packet.
+    let mut tcp = TcpHeader { source_port: from.port(), destination_port: to.port(), ..header };
+    let length = tcp.header_len() + data.len();
+    match (from.ip(), to.ip()) {
+        (IpAddr::V4(from), IpAddr::V4(to)) => {
+            let mut ip = Ipv4Header { protocol: IpNumber::TCP, ..ipv4_header(from, to, marks) };
+            ip.set_payload_len(length).expect(DATA_FITS);
+            ip.header_checksum = ip.calc_header_checksum();
+            tcp.checksum = tcp.calc_checksum_ipv4(&ip, data).expect(DATA_FITS);
+            [ip.to_bytes().as_slice(), tcp.to_bytes().as_slice(), data].concat()
+        }
+        (IpAddr::V6(from), IpAddr::V6(to)) => {
+            let mut ip = Ipv6Header { next_header: IpNumber::TCP, ..ipv6_header(from, to, marks) };
+            ip.set_payload_length(length).expect(DATA_FITS);
+            tcp.checksum = tcp.calc_checksum_ipv6(&ip, data).expect(DATA_FITS);
+            [ip.to_bytes().as_slice(), tcp.to_bytes().as_slice(), data].concat()
+        }
+        _ => unreachable!("{from} and {to} are of different families"),
+    }
 }
 
 fn assemble_tcp(ip: IpHeaders, tcp: TcpHeader, data: &[u8]) -> Vec<u8> {
@@ -137,26 +156,27 @@ pub fn octets_of(address: IpAddr) -> Vec<u8> {
     }
 }
 
-fn ip_header(from: IpAddr, to: IpAddr, Marks { hop_limit, traffic_class }: Marks) -> IpHeaders {
+fn ip_header(from: IpAddr, to: IpAddr, marks: Marks) -> IpHeaders {
     match (from, to) {
-        (IpAddr::V4(from), IpAddr::V4(to)) => {
-            let header = Ipv4Header {
-                source: from.octets(),
-                destination: to.octets(),
-                time_to_live: hop_limit,
-                dscp: IpDscp::try_new(traffic_class >> 2).expect("it has six bits"),
-                ecn: IpEcn::try_new(traffic_class & 0b11).expect("it has two bits"),
-                ..Ipv4Header::default()
-            };
-            IpHeaders::Ipv4(header, Default::default())
-        }
-        (IpAddr::V6(from), IpAddr::V6(to)) => {
-            let (source, destination) = (from.octets(), to.octets());
-            let header = Ipv6Header { source, destination, hop_limit, traffic_class, ..Ipv6Header::default() };
-            IpHeaders::Ipv6(header, Default::default())
-        }
+        (IpAddr::V4(from), IpAddr::V4(to)) => IpHeaders::Ipv4(ipv4_header(from, to, marks), Default::default()),
+        (IpAddr::V6(from), IpAddr::V6(to)) => IpHeaders::Ipv6(ipv6_header(from, to, marks), Default::default()),
         _ => unreachable!("{from} and {to} are of different families"),
     }
+}
+
+fn ipv4_header(from: Ipv4Addr, to: Ipv4Addr, Marks { hop_limit, traffic_class }: Marks) -> Ipv4Header {
+    Ipv4Header {
+        source: from.octets(),
+        destination: to.octets(),
+        time_to_live: hop_limit,
+        dscp: IpDscp::try_new(traffic_class >> 2).expect("it has six bits"),
+        ecn: IpEcn::try_new(traffic_class & 0b11).expect("it has two bits"),
+        ..Ipv4Header::default()
+    }
+}
+
+fn ipv6_header(from: Ipv6Addr, to: Ipv6Addr, Marks { hop_limit, traffic_class }: Marks) -> Ipv6Header {
+    Ipv6Header { source: from.octets(), destination: to.octets(), hop_limit, traffic_class, ..Ipv6Header::default() }
 }
 
 #[cfg(test)]
