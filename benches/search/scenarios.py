@@ -38,7 +38,7 @@ def stores_in_c(groups: list[str], work: Path) -> list[Store]:
     suite = Stores()
     suite.prepare(set(suite.programs), work)
     subprocess.run(["cc", "-O1", "-Wall", "-static", "-o", "adapter", HERE / "adapter.c"], cwd=work, check=True)
-    options = 'agreement consensus port=6379 adapter="./adapter {address}"'
+    options = 'agreement consensus servers=3 port=6379 adapter="./adapter {address}"'
     stores = []
     for program in suite.programs:
         bugs = [bug for group in groups for bug in variants(suite, group)]

@@ -60,13 +60,16 @@ fn the_example_of_the_manual_fails_as_shown_and_passes_with_a_sync() {
     let project = project_with(script);
     let shown = Page::read(PAGE).block("console", "master crashes state.txt").split_once('\n').unwrap().1;
     for jobs in ["1", "3"] {
-        assert_says(&run_crashes(&project, &["--jobs", jobs]), 1, &format!("stdout:\n{shown}stderr:"));
+        let output = run_crashes(&project, &["--jobs", jobs]);
+        for part in shown.split("...\n") {
+            assert_says(&output, 1, part);
+        }
     }
-    let saved = shown.lines().find_map(|line| line.strip_prefix("  saved: ")).unwrap();
+    let saved = shown.lines().find_map(|line| line.strip_prefix("saved: ")).unwrap();
     assert_eq!(project.master(&[saved]).output().unwrap().status.code(), Some(1));
     assert_eq!(project.master(&["state.txt"]).output().unwrap().status.code(), Some(0));
     let fixed = project_with(&script.replace("mv new", "sync new; mv new"));
-    assert_says(&run_crashes(&fixed, &["--torn"]), 0, "crash points: 12, failed: 0");
+    assert_says(&run_crashes(&fixed, &[]), 0, "crash points: 12, failed: 0");
 }
 
 #[needs(namespaces, ptrace)]
@@ -185,7 +188,7 @@ fn outcomes_that_leave_the_same_files_are_run_once() {
     let ending = ENDING.replace("true", "sh -c 'stat -c %s {data}/1.log >> lengths || echo none >> lengths'");
     let start = START.replace("network=ip", "network=ip share=.");
     let project = project_with(&format!("{start}{LOAD}{ending}"));
-    assert_eq!(report_of(&project, &["--jobs", "1"])["tested"], 3);
+    assert_eq!(report_of(&project, &["--jobs", "1", "--torn=no"])["tested"], 3);
     // The counting run comes first. The three points have one, two and three outcomes.
     let lengths = project.read("lengths");
     assert_eq!(Vec::from_iter(lengths.lines()), ["none", "none", "none", "0", "none", "0", "2"]);
@@ -320,4 +323,28 @@ fn a_saved_script_passes_if_the_fix_removes_its_call() {
     assert_says(&project.run_line(saved), 1, "exited with code 1");
     project.write("load.sh", "");
     assert_says(&project.run_line(saved), 0, "");
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+fn a_saved_script_keeps_only_the_later_load_that_its_check_needs() {
+    let needed = "exec s2 \"touch /tmp/needed\"\n";
+    let unneeded = "exec s1 \"touch {data}/unneeded\"\n";
+    let checks = "exec s2 \"test -e /tmp/needed\"\nexec s1 \"test -s {data}/1.log\"\n";
+    let script = format!("{}{LOAD}{unneeded}{needed}crash s1\nrestart s1\n{checks}", START.replace("=1", "=2"));
+    let report = report_of(&project_with(&script), &["--calls", "1..1"]);
+    let saved = report["found"][0]["script"].as_str().unwrap();
+    assert!(saved.contains("touch /tmp/needed") && saved.contains("echo a") && !saved.contains("unneeded"), "{saved}");
+    assert_eq!(report["groups"][0]["first"]["script"], saved);
+}
+
+#[needs(namespaces, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn writes_are_torn_by_default() {
+    let append = "exec s1 \"dd if=/dev/zero of={data}/log bs=16384 count=1 oflag=append conv=notrunc,fsync\"\n";
+    let check = "exec s1 \"sh -c '[ ! -e {data}/log ] || [ $(($(wc -c < {data}/log) % 16384)) = 0 ]'\"\n";
+    let project = project_with(&format!("{START}{}crash s1\nrestart s1\n{check}", append.repeat(6)));
+    assert_says(&run_crashes(&project, &[]), 1, "to leave out torn: --torn=no");
+    assert_says(&run_crashes(&project, &["--torn=no"]), 0, "not tried: torn");
 }

@@ -153,7 +153,7 @@ fn a_server_may_hang_after_a_full_disk_only_if_the_user_allows_it() {
 #[test]
 fn options_that_cannot_work_are_refused() {
     for (options, script) in [
-        ("--faults survivable", "cluster servers=3\nnemesis for 1s\nverify all"),
+        ("--faults disks", "cluster servers=3\nnemesis for 1s\nverify all"),
         ("--recovery-limit 1s", "cluster servers=3\nnemesis for 1s\nverify all"),
         ("--recovery-limit 1s", "cluster servers=3 protocol=raft\nworkload lin-kv"),
         ("--restart-after-full-disk", &store("sound", 1, WORKLOAD)),

@@ -2,6 +2,7 @@
 
 mod application_example;
 mod applications;
+mod defaults;
 mod episodes;
 mod evidence;
 mod periods;

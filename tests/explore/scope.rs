@@ -426,7 +426,7 @@ fn invalid_scope_is_rejected() {
         ("--scope --seeds 1..9", "cannot be used with '--seeds"),
         ("--scope --shard 1/2", "cannot be used with '--shard"),
         ("--scope --run true", "cannot be used with '--run"),
-        ("--scope --script README.md", "cannot be used with '--script"),
+        ("--scope --script README.md", "cannot be used with:\n  [SCRIPT]"),
     ] {
         let output = explored(arguments);
         assert!(output.starts_with("exit code: 2") && output.contains(reason), "{output}");

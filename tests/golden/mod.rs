@@ -6,6 +6,7 @@ mod evidence;
 mod html_reports;
 mod init;
 mod kinds;
+mod marks;
 mod matrix;
 mod misses;
 mod outcomes;

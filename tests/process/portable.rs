@@ -67,7 +67,7 @@ fn linux_only_features_are_refused_with_a_remedy() {
         ("--time auto", python("\nnodes 1\ndisk n0 full")),
         ("crashes /dev/stdin", python("\nnodes 1\nworkload durable\ncrash n0\nrestart n0")),
         ("explore --script /dev/stdin --faults power", python("\nnodes 1\nworkload echo")),
-        ("explore --script /dev/stdin --faults survivable", python("\nnodes 1\nworkload echo")),
+        ("explore --script /dev/stdin --faults clocks", python("\nnodes 1\nworkload echo")),
         ("--time auto", server("ip")),
         ("--time wall", server("ip")),
         ("--time virtual", server("localhost")),

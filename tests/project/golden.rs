@@ -73,6 +73,9 @@ fn whole_suite() -> Suite {
         policy: VerdictPolicy::default(),
         new_goldens: None,
         run_options: Vec::new(),
+        search_options: Vec::new(),
+        search_factor: NonZeroU32::MIN,
+        required: Vec::new(),
         step_limit_seconds: limits::STEP_WALL_SECONDS,
     }
 }

@@ -187,6 +187,7 @@ fn explore_finds_a_blind_retry_only_with_resets() {
 
 #[test]
 fn explore_refuses_resets_for_servers_without_tcp() {
-    let output = golden(&Run::start(&["explore", "--run", "true", "--faults", "all,resets"], "").end());
+    let output =
+        golden(&Run::start(&["explore", "--run", "sh tests/maelstrom/echo.sh", "--faults", "all,resets"], "").end());
     assert!(output.starts_with("exit code: 2") && output.contains("requires servers that use TCP"), "{output}");
 }

@@ -54,7 +54,7 @@ fn every_subcommand_accepts_the_option_that_it_advises() {
         let output = master(&project, arguments, code);
         assert!(output.contains("the kernel refused ptrace") && output.contains(SHIMS), "{arguments}: {output}");
         let output = master(&project, &format!("{arguments} --time shims"), 0);
-        assert!(!output.contains("supervisor"), "{arguments}: {output}");
+        assert!(!output.contains("refused ptrace") && !output.contains(SHIMS), "{arguments}: {output}");
     }
     assert!(project.read("grades/grades.csv").contains("ada,1,1"));
     assert!(master(&project, "--time virtual scripts/s.txt", 5).contains(SHIMS));

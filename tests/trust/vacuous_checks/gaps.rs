@@ -134,7 +134,7 @@ impl Row {
         let script = format!(
             "run \"sh server.sh\" network=ip {options}\ncluster servers=1\nwait 1s\n\
              exec s1 \"sh -c 'echo a >{{data}}/a'\"\n{before}\ncrash s1\nrestart s1\nwait 1s\n{after}\n\
-             nemesis for 1ms\nexpect exec s1 \"sh -c 'ls {{data}}; echo read'\" contains read\n"
+             nemesis for 1s\nexpect exec s1 \"sh -c 'ls {{data}}; echo read'\" contains read\n"
         );
         directory.write("scripts/s.txt", &script);
         directory.write("server.sh", SERVER);

@@ -9,8 +9,8 @@ use crate::support::sampling::staggered;
 fn a_search_of_a_script_warns_of_the_options_for_a_program() {
     let directory = project_with("cluster servers=1 protocol=raft\nworkload lin-kv rate=20 time=2s\n");
     let output = master(&directory, "explore --script s.txt --seeds 1 --faults network --servers 3 --workload echo");
-    assert_says(&output, 0, "warning: --servers has no effect with --script");
-    assert_says(&output, 0, "warning: --workload has no effect with --script");
+    assert_says(&output, 0, "warning: --servers has no effect with a script");
+    assert_says(&output, 0, "warning: --workload has no effect with a script");
 }
 
 #[needs(python3)]

@@ -23,7 +23,7 @@ use crate::command_lines::{accept_command, repeating_command, run_command, test_
 use crate::directory::interrupted;
 use crate::divergence::{Divergence, RunPair};
 use crate::evidence::ends_of_logs;
-use crate::excuses::apply_marks;
+use crate::excuses::{apply_marks, is_not_offered};
 use crate::golden_output::GoldenOutput;
 use crate::header::GoldenKind;
 use crate::judge::CaseJudge;
@@ -88,6 +88,7 @@ impl CaseRunner<'_> {
             SkipComment::NearMiss(notice) => runs.notices.push(notice),
             SkipComment::Absent => {}
         }
+        runs.notices.extend(case.marks.notice.clone());
         if let Some(error) = &case.marks.error {
             let differences = vec![GoldenDifference::problem(&case.script, error)];
             return CaseOutcome { differences, ..self.without_run(case, CaseStatus::Mistake) };
@@ -320,9 +321,11 @@ impl CaseRuns<'_> {
     /// has taken place under that seed.
     fn try_seeds(&mut self, outcome: &mut CaseOutcome) -> Result<Option<TemporaryDirectory>, SystemError> {
         let runner = self.runner;
-        let (Some(seeds), CaseStatus::Passed(_)) = (runner.suite.seeds.clone(), outcome.status) else {
+        let Some(seeds) = runner.suite.seeds.clone() else { return Ok(None) };
+        // Another seed may show a violation where this one has only shown a lack.
+        if !matches!(outcome.status, CaseStatus::Passed(_)) && !is_not_offered(runner.suite, outcome) {
             return Ok(None);
-        };
+        }
         let held_with_own_seed = outcome.basis.checks.held;
         for seed in seeds.take_while(|_| !runner.is_shutting_down()) {
             let run = self.run(Some(seed), false)?;
@@ -333,7 +336,6 @@ impl CaseRuns<'_> {
             let counts = |finding: &&Finding| finding.code.info().class != FindingClass::Miss;
             let status = CaseStatus::decided(run.findings().filter(counts), run.stop(), runner.suite.policy);
             if status.is_failure() {
-                self.notices.push(format!("passes with its own seed, but not with seed {seed}"));
                 *outcome = CaseOutcome {
                     basis: outcome.basis.clone(),
                     extra_seeds: outcome.extra_seeds,
@@ -341,12 +343,16 @@ impl CaseRuns<'_> {
                     ..self.judge.outcome(status, &run, outcome.golden)
                 };
                 run.explain(outcome);
+                if is_not_offered(runner.suite, outcome) {
+                    continue;
+                }
+                self.notices.push(format!("passes with its own seed, but not with seed {seed}"));
                 return Ok(Some(run.record));
             }
             let gaps = run.executed().into_iter().flat_map(|executed| &executed.outcome.gaps);
             add_gaps_of_seed(&mut outcome.gaps, gaps.filter(counts), seed);
         }
-        if outcome.basis.checks.held == held_with_own_seed {
+        if outcome.status.is_passed() && outcome.basis.checks.held == held_with_own_seed {
             let notice = "--seeds compares no golden files, and this script has no other check; add an `expect`";
             self.notices.push(notice.to_owned());
         }

@@ -15,13 +15,12 @@ const PASSES_AGAIN: &str = "this known failure passes; remove its comment `# mas
 
 /// Gives an outcome the status that the comments of its script call for.
 pub(super) fn apply_marks(suite: &Suite, outcome: &mut CaseOutcome) {
-    let has_failed = matches!(outcome.status, CaseStatus::Failed | CaseStatus::NodeFault | CaseStatus::Differs);
-    if has_failed && is_not_offered(suite, outcome) {
+    if is_not_offered(suite, outcome) {
         let reason = visible(&cause(outcome).unwrap_or_default());
         return excuse(outcome, CaseStatus::NotOffered, reason);
     }
     let Some(reason) = outcome.case.marks.known_failure.clone() else { return };
-    if has_failed {
+    if has_failed(outcome) {
         excuse(outcome, CaseStatus::KnownFailure, reason);
     } else if outcome.status.is_passed() {
         let gap = Finding::new(Code::KnownFailurePassed, PASSES_AGAIN);
@@ -33,15 +32,20 @@ pub(super) fn apply_marks(suite: &Suite, outcome: &mut CaseOutcome) {
     }
 }
 
-fn is_not_offered(suite: &Suite, outcome: &CaseOutcome) -> bool {
+fn has_failed(outcome: &CaseOutcome) -> bool {
+    matches!(outcome.status, CaseStatus::Failed | CaseStatus::NodeFault | CaseStatus::Differs)
+}
+
+/// Returns whether a case has failed only because the system lacks what it tests.
+pub(super) fn is_not_offered(suite: &Suite, outcome: &CaseOutcome) -> bool {
     let path = outcome.case.script.to_string_lossy();
     let (Some(allowed), Some(run)) = (&outcome.case.marks.optional, &outcome.run) else { return false };
-    !suite.required.iter().any(|text| path.contains(text)) && only_lacks(run, allowed)
+    has_failed(outcome) && !suite.required.iter().any(|text| path.contains(text)) && only_lacks(run, allowed)
 }
 
 /// Returns whether a run has failed, but only in ways that a correct store may.
 fn only_lacks(run: &ScriptOutcome, allowed: &[Code]) -> bool {
-    let has_failed_as_allowed = run.has_refused_start || run.stop.is_none() && !run.failures.is_empty();
+    let has_failed_as_allowed = run.is_stopped_by_refusal || run.stop.is_none() && !run.failures.is_empty();
     has_failed_as_allowed && run.violations().all(|failure| allowed.contains(&failure.finding.code))
 }
 

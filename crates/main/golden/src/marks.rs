@@ -42,6 +42,8 @@ pub(super) struct TestMarks {
     pub known_failure: Option<String>,
     /// What is wrong with one of the comments.
     pub error: Option<String>,
+    /// A remark on a comment that looks like a mark, but is none.
+    pub notice: Option<String>,
 }
 
 /// The search that a script asks for.
@@ -86,14 +88,19 @@ impl TestMarks {
                 self.scenario = Some(ScenarioKind::Search);
                 self.search = Some(SearchMark::parse(arguments)?);
             }
-            ("known", rest) => {
-                let reason = rest.strip_prefix("failure").unwrap_or_default().trim_start_matches(':').trim();
+            ("known", rest) if rest.split([' ', ':']).next() == Some("failure") => {
+                let reason = rest.trim_start_matches("failure").trim_start_matches(':').trim();
                 if reason.is_empty() {
                     return Err("expected `known failure REASON`".to_owned());
                 }
                 self.known_failure = Some(visible(reason));
             }
-            _ => {}
+            // `skipping.rs` reads this one, and reports its variants.
+            _ if word.to_lowercase().starts_with("skip") => {}
+            _ => {
+                let known = "scenario, prerequisite, optional, search, known failure or skip";
+                self.notice = Some(visible(&format!("`# {PREFIX}{text}` has no effect; expected {known}")));
+            }
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ use splitbrain_core::finding::Finding;
 use splitbrain_os::children::end_in_words;
 
 use crate::case::{Case, statements};
+use crate::difference::visible;
 use crate::header::GoldenKind;
 use crate::marks::SearchMark;
 use crate::outcome::{CaseOutcome, CaseStatus};
@@ -56,6 +57,8 @@ struct FoundScript {
 #[derive(Deserialize)]
 struct TriedCounts {
     evidence: Option<TriedEvidence>,
+    #[serde(default)]
+    refused_starts: u64,
 }
 
 #[derive(Deserialize)]
@@ -107,6 +110,10 @@ fn search_sets(
     outcome.golden = GoldenKind::Expectations;
     if let Some(result) = result {
         result.describe(&mut outcome);
+        // The report has no field for these, such as a script that is not fully shrunk.
+        let text = stderr.text();
+        let warnings = text.lines().filter_map(|line| line.strip_prefix("warning: ")).map(visible);
+        outcome.notice = outcome.notice.take().into_iter().chain(warnings).reduce(|all, next| format!("{all}; {next}"));
     } else {
         outcome.stderr = stderr.text();
         let headline = outcome.stderr.lines().find(|line| line.starts_with("error")).map(str::to_owned);
@@ -118,8 +125,10 @@ fn search_sets(
 /// Returns the arguments of `master explore` for some sets of schedules.
 fn arguments(suite: &Suite, case: &Case, mark: &SearchMark, sets: &RangeInclusive<u64>) -> Vec<OsString> {
     let size = mark.schedules * u64::from(suite.search_factor.get());
-    let first = sets.start().wrapping_sub(1) % SETS * size + 1;
-    let count = (sets.end() - sets.start()).min(SETS) + 1;
+    // The seed 0 has the schedules of the seed 1.
+    let (start, end) = (*sets.start().max(&1), *sets.end().max(&1));
+    let first = (start - 1) % SETS * size + 1;
+    let count = (end - start).min(SETS) + 1;
     let mut words: Vec<_> = case.set_options().chain(case.measured_options()).collect();
     words.extend(case.protocol.map(|protocol| format!("--protocol={}", protocol.name)));
     words.extend([format!("--seeds={first}..{}", first + count * size - 1), format!("--out={FOUND}")]);
@@ -131,6 +140,7 @@ fn arguments(suite: &Suite, case: &Case, mark: &SearchMark, sets: &RangeInclusiv
 
 impl SearchResult {
     fn describe(self, outcome: &mut CaseOutcome) {
+        let refused_starts = self.tried.as_ref().map_or(0, |tried| tried.refused_starts);
         outcome.basis.checks = self.tried.and_then(|it| it.evidence).map(|it| it.checks).unwrap_or_default();
         outcome.gaps = self.gaps;
         if let Some(found) = self.found.first() {
@@ -140,9 +150,14 @@ impl SearchResult {
                 outcome.repeat = ShellCommand::new("master -v").script(path).to_string();
             }
         } else if outcome.status.is_passed() {
-            let untried = Vec::from_iter(self.untried.into_keys()).join(", ");
-            let rest = if untried.is_empty() { String::new() } else { format!("; faults not tried: {untried}") };
-            outcome.notice = Some(format!("no failure found in {}{rest}", counted(self.schedules, "schedule")));
+            let mut notice = format!("no failure found in {}", counted(self.schedules, "schedule"));
+            if refused_starts > 0 {
+                notice += &format!(", of which {refused_starts} ended at a refusal to start after a disk error");
+            }
+            if !self.untried.is_empty() {
+                notice += &format!("; faults not tried: {}", Vec::from_iter(self.untried.into_keys()).join(", "));
+            }
+            outcome.notice = Some(notice);
         } else {
             let worst = outcome.gaps.iter().max_by_key(|gap| gap.severity).map(|gap| gap.message.clone());
             outcome.error = worst.or(self.undecided.map(|reason| reason.replace('_', " ")));

@@ -133,7 +133,7 @@ pub struct ExploreArguments {
     #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
     pub format: ReportFormat,
     /// Maximum real time, in seconds, that a server of --run or SCRIPT may take to handle one input, such as a message.
-    #[arg(long, value_name = "SECONDS", default_value_t = limits::STEP_WALL_SECONDS, conflicts_with_all = ["protocol", "plant", "scope"], allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]
+    #[arg(long, value_name = "SECONDS", default_value_t = limits::STEP_WALL_SECONDS, conflicts_with_all = ["plant", "scope"], allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]
     pub step_limit: u64,
     /// Stop the search after this many seconds of real time, and save the failures found so far.
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]

@@ -123,10 +123,11 @@ impl Command for Wait {
             phase: Phase::TakesTime,
             summary: "Advance virtual time by TIME.",
             details: "Idle time is skipped, so the command takes only the real time needed to process events.\n\n\
-                      `until served` ends the wait as soon as every running server serves reads, and a write succeeds. \
-                      Use it after a start or a recovery, and never for the duration of a fault. The requests are those \
-                      of the running workload, or else a client sends them for a key of its own. It is no check. The \
-                      whole TIME passes if requests would start commands or be typed at consoles, or if reads may be stale.",
+                      `until served` ends the wait as soon as every running server serves reads, and a write \
+                      succeeds. Use it after a start or a recovery, and never for the duration of a fault. The requests \
+                      are those of the running workload, or else a client sends them for a key of its own. It is no \
+                      check, and a request without a response extends it by the timeout. The whole TIME passes if \
+                      requests would start commands or be typed at consoles, or if reads may be stale.",
             example: "wait 2s",
             ..CommandInfo::default()
         }

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use splitbrain_checker::workload::Service;
 use splitbrain_core::base::{NodeName, Span, Verdict};
 use splitbrain_core::checks::CheckCounts;
-use splitbrain_core::finding::{Code, Finding, Severity, VerdictPolicy, decide};
+use splitbrain_core::finding::{Finding, Severity, VerdictPolicy, decide};
 use splitbrain_core::trace::{Event, StopReason};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::supervisor::NOT_STARTED;
@@ -67,6 +67,8 @@ pub struct ScriptOutcome {
     pub lacks_roles: bool,
     /// Whether a server has refused to start on the files that a disk error has left.
     pub has_refused_start: bool,
+    /// Whether that refusal has stopped the run.
+    pub is_stopped_by_refusal: bool,
     /// The time for a failover that `checkup` has found necessary, if the script allows less.
     pub needed_failover: Option<Span>,
     /// Whether the run has used real time, from its beginning or later.
@@ -93,11 +95,8 @@ impl ScriptOutcome {
 
     /// Returns the failures that a lack of service cannot explain, such as a lost write or a stale read.
     pub fn violations(&self) -> impl Iterator<Item = &ScriptFailure> {
-        self.failures.iter().filter(|failure| match failure.finding.code {
-            // A program may refuse its files by aborting.
-            Code::ProgramCrashed => !self.has_refused_start,
-            code => !code.may_follow_from_outage(),
-        })
+        let failures = self.failures.iter();
+        failures.filter(|failure| !failure.is_refused_start && !failure.finding.code.may_follow_from_outage())
     }
 
     /// Returns the verdict under a policy of the user.
@@ -118,8 +117,12 @@ impl Runner {
         // This comes first, because a sanitizer report that the error quotes needs no failure of its own.
         let stopped = result.as_ref().err().map(|error| self.explain(error));
         let is_stopped = matches!(result, Err(RunError::Limit(_) | RunError::Node(_) | RunError::Interrupted));
+        let is_refusing = |node: &NodeName| self.cluster().has_refused_start(*node);
+        let is_stopped_by_refusal = matches!(result, Err(RunError::Node(failure)) if is_refusing(&failure.node));
+        let has_refused_start = self.cluster().node_names().iter().any(is_refusing)
+            || self.experiment.judge().failures().iter().any(|failure| failure.is_refused_start);
         // A search passes over a refusal to start, which must not hide the wrong responses before it.
-        if is_stopped || self.cluster().has_refused_start() {
+        if is_stopped || has_refused_start {
             let _ = self.judge_history_so_far();
         }
         let _ = self.experiment.report_last_gaps();
@@ -151,7 +154,8 @@ impl Runner {
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
             lacks_roles: self.experiment.roles().election_wait.lacks_roles,
-            has_refused_start: self.cluster().has_refused_start(),
+            has_refused_start,
+            is_stopped_by_refusal,
             needed_failover: self.experiment.judge().needed_failover(),
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),

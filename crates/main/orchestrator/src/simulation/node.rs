@@ -44,9 +44,7 @@ pub(super) struct ProcessCrashes {
 #[derive(Default)]
 pub(super) struct StartRecord {
     pub at: Time,
-    /// How many disk calls of earlier incarnations had failed.
-    pub failed_calls: u64,
-    /// Whether no incarnation has got through its start since the last of these calls.
+    /// Whether a disk call has failed earlier, and no incarnation has got through its start since then.
     pub follows_disk_error: bool,
     pub is_refused: bool,
 }
@@ -168,19 +166,18 @@ impl SimulatedNode {
         self.crashes = ProcessCrashes::default();
     }
 
-    /// Begins the record of an incarnation.
+    /// Begins the record of an incarnation, while the disk still has the facts of the last one.
     pub fn note_start(&mut self, now: Time) {
-        let failed_calls = self.disk.program.failed_calls;
         let has_started = self.last_death.is_some_and(|(_, at)| at > self.start.at + START_TIME);
         let is_unproven = self.start.follows_disk_error && (self.start.is_refused || !has_started);
-        let follows_disk_error = failed_calls > self.start.failed_calls || is_unproven;
-        self.start = StartRecord { at: now, failed_calls, follows_disk_error, is_refused: false };
+        let follows_disk_error = self.disk.program.has_failed_call || is_unproven;
+        self.start = StartRecord { at: now, follows_disk_error, is_refused: false };
     }
 
     /// Notes that the program has ended by itself, in a way that a disk error can explain.
     pub fn note_possible_refusal(&mut self, now: Time) {
         let start = &mut self.start;
-        let has_own_error = self.disk.program.failed_calls > start.failed_calls;
+        let has_own_error = self.disk.program.has_failed_call;
         start.is_refused |= start.follows_disk_error && !has_own_error && now <= start.at + START_TIME;
     }
 

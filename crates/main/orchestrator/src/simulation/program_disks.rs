@@ -15,8 +15,8 @@ use crate::simulation::state::SimulatedCluster;
 impl SimulatedCluster {
     /// Returns whether a server has exited at its last start, on the files that an earlier disk error has left.
     #[must_use]
-    pub fn has_refused_start(&self) -> bool {
-        self.node_names().into_iter().filter_map(|name| self.nodes.get(name)).any(|node| node.start.is_refused)
+    pub fn has_refused_start(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.start.is_refused)
     }
 
     /// Notes that a program has ended by itself, in a way that a disk error can explain.

@@ -83,14 +83,12 @@ impl Code {
         self.info().name
     }
 
-    /// Returns whether servers that merely do not serve can cause this failure. No such failure proves wrong data.
+    /// Returns whether servers that merely do not serve can cause this failure. A check of their promise reports wrong
+    /// data with another code.
     #[doc(hidden)]
     #[must_use]
     pub const fn may_follow_from_outage(self) -> bool {
-        let is_of_start = matches!(
-            self,
-            Self::NotReady | Self::InitUnanswered | Self::StartUnanswered | Self::UnexpectedExit | Self::CrashLoop
-        );
+        let is_of_start = matches!(self, Self::NotReady | Self::InitUnanswered | Self::StartUnanswered);
         let is_of_service = matches!(
             self,
             Self::NoService

@@ -139,6 +139,12 @@ impl CrashScript {
         edited
     }
 
+    /// Returns how many lines [`Self::at_call`] keeps from the line with the index `first` up to the `crash` line.
+    pub(crate) fn lines_until_crash(&self, rewrite: &CrashRewrite, first: usize) -> usize {
+        let lines = self.plan.lines[..rewrite.index].iter().skip(first.max(rewrite.since));
+        lines.filter(|line| !injects(line, ScriptedFault::TornDisk(rewrite.server))).count()
+    }
+
     /// Returns the plan with this seed in which the `crash` line also erases all data of the server.
     pub(crate) fn with_data_erased(&self, seed: u64, rewrite: &CrashRewrite) -> Plan {
         let mut edited = self.plan.with_seed(seed);

@@ -257,9 +257,14 @@ impl FaultKinds {
         self.any_has(KindTrait::NeedsDisks)
     }
 
+    /// Returns whether the user has named a kind that needs simulated disks.
+    pub(crate) fn requires_disks(&self) -> bool {
+        self.required.iter().any(|kind| kind.has(KindTrait::NeedsDisks))
+    }
+
     /// Returns whether the user has named a kind that needs the supervisor, or simulated disks.
     pub(crate) fn requires_simulation(&self) -> bool {
-        self.required.iter().any(|kind| kind.has(KindTrait::NeedsEpisodes) || kind.has(KindTrait::NeedsDisks))
+        self.requires_disks() || self.required.iter().any(|kind| kind.has(KindTrait::NeedsEpisodes))
     }
 
     /// Stalls begin with the first line of a script, unlike the faults of the nemesis.

@@ -110,7 +110,10 @@ impl ProgramSchedule {
         schedule.kinds = self.kinds.supported_by(&schedule.cluster);
         // Other servers have no files but those that they report.
         if schedule.kinds.needs_disks() && support.is_supervised {
-            schedule.plan.sync_installation();
+            use crate::plan::windows::Installation;
+            // Whoever names a fault of the disks wants the writes of commands tested too.
+            let is_named = self.kinds.requires_disks();
+            schedule.plan.sync_installation(if is_named { Installation::Start } else { Installation::Setup });
         }
         schedule
     }

@@ -110,7 +110,14 @@ impl Plan {
                 }
                 clear_seed(&mut statement);
             }
-            lines.push(statement.into());
+            let follows_run = || lines.iter().any(PlanLine::is_run);
+            match statement.command.phase {
+                // The program of a system file takes the place of the protocols that a scenario lists.
+                Phase::Setting if follows_run() && !statement.action.facts().protocols.is_empty() => {}
+                // A run that is given its lines one by one takes no setting after `run`.
+                Phase::Setting if follows_run() => lines.insert(1, statement.into()),
+                _ => lines.push(statement.into()),
+            }
         }
         lines.into_iter().collect()
     }

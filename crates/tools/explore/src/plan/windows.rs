@@ -50,6 +50,16 @@ pub struct FaultSlot {
     pub time: Span,
 }
 
+/// The lines of a script that count as the installation of its servers.
+#[cfg(feature = "processes")]
+#[derive(Clone, Copy)]
+pub enum Installation {
+    /// Those that start them.
+    Start,
+    /// All before the faults. A command at a server may copy files, or may be a client.
+    Setup,
+}
+
 /// The faults and waits of each slot, by its position.
 pub type SlotFaults = BTreeMap<usize, Vec<Action>>;
 
@@ -119,16 +129,28 @@ impl Plan {
         FaultWindow { kind: WindowKind::Default, slots: vec![slot] }
     }
 
-    /// Makes the installation of the servers durable: before the first operation of a client, whose write a crash must
-    /// be able to lose, or else before the faults.
+    /// Makes the installation of the servers durable. That ends before the first request of a client, whose write a crash
+    /// must be able to lose.
     #[cfg(feature = "processes")]
-    pub(crate) fn sync_installation(&mut self) {
-        let window = self.first_slot().position - usize::from(self.has_periods());
-        let is_operation = |line: &PlanLine| {
-            line.statement().is_some_and(|it| it.and_nested().any(|one| one.action.operation().is_some()))
+    pub(crate) fn sync_installation(&mut self, extent: Installation) {
+        let end = match extent {
+            Installation::Start => self.startup().len(),
+            Installation::Setup => self.first_slot().position - usize::from(self.has_periods()),
         };
-        let is_block = |line: &PlanLine| line.statement().is_some_and(|it| it.command.phase == Phase::Block);
-        let index = self.lines[..window].iter().position(|line| is_operation(line) || is_block(line)).unwrap_or(window);
+        let is_request = |statement: &Statement| {
+            let node = statement
+                .canonical()
+                .split(' ')
+                .nth(1)
+                .and_then(|word| word.parse::<splitbrain_core::base::NodeName>().ok());
+            let is_at_client = is_exec(statement) && node.is_some_and(|node| !node.is_server());
+            is_at_client || statement.action.operation().is_some() || statement.command.phase == Phase::Block
+        };
+        let mut lines = self.lines[..end].iter().map(PlanLine::statement);
+        let first_request = lines.position(|statement| statement.is_some_and(|it| it.and_nested().any(is_request)));
+        // A sync needs a server.
+        let first_server = self.lines.iter().position(starts_servers).unwrap_or_default();
+        let index = first_request.unwrap_or(end).max(first_server + 1);
         self.insert(index, PlanLine::user(Action::SyncDisks));
     }
 

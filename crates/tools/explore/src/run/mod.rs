@@ -161,8 +161,9 @@ impl RunConfig {
         }
         let mut run = LiveRun::new(runner, protocol);
         let end = catching_panics(protocol, || driver(&mut run));
-        let LiveRun { mut runner, plan, early_judgments, mut support, mut events, may_flood, .. } = run;
+        let LiveRun { mut runner, plan, early_judgments, mut support, events, may_flood, .. } = run;
         let mut is_supervised_timeout = false;
+        let mut has_refused_start = false;
         let mut finish = |end| {
             let result = match end {
                 Ok(()) => runner.end(),
@@ -177,6 +178,7 @@ impl RunConfig {
                 is_supervised_timeout = is_timeout && runner.cluster().capabilities(failure.node).supervisor;
             }
             let outcome = runner.outcome(&result);
+            has_refused_start = outcome.has_refused_start;
             failure_of(&outcome, recorder.as_ref(), may_flood, interruption)
         };
         // Servers still take steps while a run ends, so they may panic there too.
@@ -193,10 +195,9 @@ impl RunConfig {
         let is_undecided = runner.gaps().iter().any(leaves_schedule_undecided);
         let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
         support.has_idle_disks = has_idle_disks(runner.cluster());
-        if runner.cluster().has_refused_start() {
+        if has_refused_start {
             // The checks could not end, through no fault of the script.
             gaps.retain(|it| !is_lack_of_evidence(&it.gap));
-            events.insert("refusals to start after disk errors".to_owned(), 1);
         } else if is_unjudged && protocol.is_none() && !is_undecided {
             // With state machines the search also chooses the operations, so a user has no remedy.
             gaps.push(Finding::new(Code::NothingToCheck, NOTHING_TO_CHECK).into());
@@ -210,7 +211,16 @@ impl RunConfig {
         let assertions = assertions.known().filter(|it| it.kind.must_hold_once());
         let assertions =
             assertions.map(|it| (it.message.clone(), AssertionTally { kind: it.kind, schedules: it.has_held.into() }));
-        let tally = Tally { events, checks, unjudged, assertions: assertions.collect(), evidence, ..Tally::default() };
+        let refused_starts = u64::from(has_refused_start);
+        let tally = Tally {
+            events,
+            checks,
+            unjudged,
+            refused_starts,
+            assertions: assertions.collect(),
+            evidence,
+            ..Tally::default()
+        };
         ScheduleOutcome {
             plan,
             failure,

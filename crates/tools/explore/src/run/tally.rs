@@ -32,6 +32,9 @@ pub struct Tally {
     /// In how many schedules no check of the servers had anything to judge once the faults had begun.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub unjudged: u64,
+    /// How many schedules have ended early, because a server refused to start after a disk error.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub refused_starts: u64,
     /// The assertions of programs that must hold in some schedule, by their messages.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub assertions: BTreeMap<String, AssertionTally>,
@@ -126,6 +129,7 @@ impl Tally {
             sum.deaths += counts.deaths;
         }
         self.unjudged += other.unjudged;
+        self.refused_starts += other.refused_starts;
         self.gaps.add(&other.gaps);
         self.calls.add(&other.calls);
         self.kinds.extend(other.kinds.iter().cloned());
@@ -168,6 +172,9 @@ impl Display for Tally {
         // The faults of a sweep are in its list of calls.
         if self.calls.is_empty() || !self.events.is_empty() {
             write_counts(f, "events:", &self.events.iter().map(in_words).collect())?;
+        }
+        if self.refused_starts > 0 {
+            writeln!(f, "schedules that ended at a refusal to start after a disk error: {}", self.refused_starts)?;
         }
         // Expectations are not counted, so "none" would read like a failure of a script that has only those.
         if !self.checks.is_empty() {

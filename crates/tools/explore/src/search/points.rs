@@ -142,7 +142,7 @@ impl<'s> PointSweep<'s> {
             failure_id: Some(group_id(plan, point, &failure)),
             ..ScheduleOutcome::default()
         };
-        let later_lines = run.begun_lines.map_or(0, |begun| plan.rewrite.index.saturating_sub(begun));
+        let later_lines = run.begun_lines.map_or(0, |begun| self.search.script.lines_until_crash(&plan.rewrite, begun));
         let failed = FailedPoint { failure, is_torn: run.outcome == CrashOutcome::Torn, later_lines };
         self.failed.lock().expect("no thread panics with it").insert(schedule, failed);
         Ok(outcome)

@@ -11,6 +11,7 @@ use splitbrain_orchestrator::SeenCall;
 use crate::action::Action;
 use crate::action::intercept::InterceptAction;
 use crate::nemesis::program::ProgramSchedule;
+use crate::plan::windows::Installation;
 use crate::plan::{Origin, Plan, PlanLine};
 use crate::run::live::{LiveRun, RunEnd};
 use crate::run::{RunConfig, ScheduleOutcome};
@@ -44,7 +45,7 @@ pub fn run_rounds(
     // Only these runs pay for simulated disks.
     let has_power_loss = rounds.iter().flatten().any(|action| action.fault.is_power_loss());
     if has_power_loss {
-        unfilled.sync_installation();
+        unfilled.sync_installation(Installation::Setup);
     }
     let seen = RefCell::new(Vec::new());
     let drive = |run: &mut LiveRun, _| {

@@ -1,0 +1,47 @@
+//! What a search tries by default, and what it does not count as a failure.
+
+use serde_json::{Value, json};
+use test_needs::needs;
+
+use crate::support::binary::golden;
+use crate::support::project::Project;
+
+#[track_caller]
+fn explore(variant: &str, options: &str, code: i32) -> Value {
+    let script = format!(
+        "run \"python3 -S journal.py {variant}\" agreement consensus cas=no\nnodes 1\nworkload register rate=20 time=10s\n"
+    );
+    let project = Project::with_files(&[("journal.py", include_str!("journal.py")), ("s.txt", &script)]);
+    let arguments = format!("explore s.txt --jobs 1 --format json {options}");
+    let output = project.master(&Vec::from_iter(arguments.split_whitespace())).output().unwrap();
+    assert_eq!(output.status.code(), Some(code), "{}", golden(&output));
+    serde_json::from_slice(&output.stdout).unwrap()
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn the_default_finds_a_missing_sync_and_names_the_option_that_leaves_it_out() {
+    let found = &explore("never-syncs", "--seeds 1..8", 1)["found"][0];
+    assert_eq!(found["faults"].as_array().unwrap().last(), Some(&json!("power")), "{found}");
+    let report = explore("never-syncs", &format!("--seeds 1..3 {}", found["without"].as_str().unwrap()), 0);
+    assert_eq!(report["untried"]["power"], "--faults leaves them out");
+    assert!(report["untried"]["stops"].as_str().unwrap().contains("TCP"), "{report}");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+fn an_installation_that_was_not_synced_is_no_failure() {
+    let report = explore("installs", "--faults power --seeds 1..1", 0);
+    assert!(report["tried"]["events"]["restarts"].as_u64() > Some(0), "{report}");
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn after_a_disk_error_only_lost_data_is_a_failure() {
+    let report = explore("refuses", "--faults network,disks --seeds 1..8", 0);
+    assert!(report["tried"]["refused_starts"].as_u64() > Some(0), "{report}");
+    let report = explore("ignores-errors", "--faults disks --seeds 1..20 --shrink-limit 0", 1);
+    assert_eq!(report["found"][0]["faults"], json!(["disks"]));
+}
