@@ -91,8 +91,10 @@ fn built_in_servers_of_a_script_lose_power_too() {
 #[test]
 fn power_is_refused_without_a_simulated_disk() {
     let project = project_with_store("syncs");
-    for (time, reason) in [("wall", "requires servers in virtual time"), ("shims", "requires a simulated disk, but n0")]
-    {
+    for (time, reason) in [
+        ("wall", "requires servers in virtual time"),
+        ("shims", "requires servers in virtual time that are supervised or report their writes"),
+    ] {
         let output = explore(&project, &format!("--faults power --seeds 1 --time {time}"), 2);
         assert!(output.contains(&format!("error: `--faults power` {reason}")), "{output}");
     }

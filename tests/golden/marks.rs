@@ -28,7 +28,8 @@ fn assert_prints(marks: &[&str], script: &str, options: &[&str], code: i32, text
 fn an_optional_scenario_fails_only_if_it_is_required() {
     assert_prints(&["optional"], PASSES, &[], 0, "1 passed");
     assert_prints(&["optional"], UNMET, &[], 0, "1 script: 1 not offered");
-    assert_prints(&["optional"], UNMET, &["--require", "other"], 0, "1 not offered");
+    assert_prints(&["optional"], UNMET, &["--require", "other"], 2, "--require other: no selected optional scenario");
+    assert_prints(&["optional", "skip not yet"], UNMET, &["--require", "a.txt"], 5, "--require selects a, but it was");
     assert_prints(&["optional"], UNMET, &["--require", "a.txt"], 1, "1 failed");
     assert_prints(&["optional"], UNMET, &["--format", "json"], 0, r#""status":"not-offered""#);
 }
@@ -43,7 +44,7 @@ fn a_stale_read_fails_an_optional_scenario_unless_that_allows_it() {
 #[test]
 fn a_known_failure_is_reported_when_it_passes_again() {
     let marks = ["scenario", "known failure issue 42"];
-    assert_prints(&marks, UNMET, &[], 0, "issue 42");
+    assert_prints(&marks, UNMET, &[], 0, "issue 42 (");
     assert_prints(&marks, STALE, &["--deny-warnings"], 0, "1 script: 1 known failure");
     assert_prints(&marks, PASSES, &[], 0, "this known failure passes");
     assert_prints(&marks, PASSES, &["--deny-warnings"], 1, "this known failure passes");
@@ -57,6 +58,7 @@ fn a_malformed_comment_is_an_error() {
         ("optional stale", "`stale` is no code of a failure"),
         ("search many", "expected a number of schedules"),
         ("search 2 --accept 'x", "a quote is not closed"),
+        ("search 2 --seeds=1..9", "`master test` sets --seeds itself"),
         ("search 2 --faults bad", "invalid value 'bad'"),
     ] {
         assert_prints(&[mark], PASSES, &[], 2, text);

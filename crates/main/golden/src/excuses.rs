@@ -3,9 +3,13 @@
 //! An optional scenario allows a lack of service and an unmet expectation. It allows wrong or lost data, and any other
 //! violation, only if it names the code of that failure.
 
+use std::slice;
+
 use splitbrain_commands::ScriptOutcome;
+use splitbrain_core::base::ToolError;
 use splitbrain_core::finding::{Code, Finding};
 
+use crate::case::Case;
 use crate::cause::cause;
 use crate::difference::visible;
 use crate::outcome::{CaseOutcome, CaseStatus};
@@ -21,7 +25,9 @@ pub(super) fn apply_marks(suite: &Suite, outcome: &mut CaseOutcome) {
     }
     let Some(reason) = outcome.case.marks.known_failure.clone() else { return };
     if has_failed(outcome) {
-        excuse(outcome, CaseStatus::KnownFailure, reason);
+        // The cause shows whether this is still the failure that the comment means.
+        let cause = visible(&cause(outcome).unwrap_or_default());
+        excuse(outcome, CaseStatus::KnownFailure, format!("{reason} ({cause})"));
     } else if outcome.status.is_passed() {
         let gap = Finding::new(Code::KnownFailurePassed, PASSES_AGAIN);
         let status = CaseStatus::decided([&gap], None, suite.policy);
@@ -38,9 +44,27 @@ fn has_failed(outcome: &CaseOutcome) -> bool {
 
 /// Returns whether a case has failed only because the system lacks what it tests.
 pub(super) fn is_not_offered(suite: &Suite, outcome: &CaseOutcome) -> bool {
-    let path = outcome.case.script.to_string_lossy();
     let (Some(allowed), Some(run)) = (&outcome.case.marks.optional, &outcome.run) else { return false };
-    has_failed(outcome) && !suite.required.iter().any(|text| path.contains(text)) && only_lacks(run, allowed)
+    has_failed(outcome) && !is_required(&outcome.case, &suite.required) && only_lacks(run, allowed)
+}
+
+/// Returns whether a case is an optional scenario that one of these values of `--require` selects.
+pub(super) fn is_required(case: &Case, required: &[String]) -> bool {
+    let path = case.script.to_string_lossy();
+    case.marks.optional.is_some() && required.iter().any(|text| path.contains(text))
+}
+
+/// Refuses a value of `--require` that selects nothing, because a misspelled one would let a failure pass.
+pub(super) fn check_required(suite: &Suite, cases: &[Case]) -> Result<(), ToolError> {
+    let selects_nothing = |text: &&String| !cases.iter().any(|case| is_required(case, slice::from_ref(text)));
+    match suite.required.iter().find(selects_nothing) {
+        // Another shard may have the scenario.
+        Some(text) if suite.selection.shard.is_none() => Err(ToolError::usage(format!(
+            "--require {}: no selected optional scenario has this in its path",
+            visible(text)
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Returns whether a run has failed, but only in ways that a correct store may.

@@ -18,6 +18,8 @@ use crate::difference::visible;
 const PREFIX: &str = "master test: ";
 /// The most schedules that a comment may ask for.
 const MAX_SCHEDULES: u64 = 1_000_000;
+/// The options of `master explore` that `master test` sets itself.
+const RESERVED_OPTIONS: [&str; 6] = ["--script", "--system", "--seeds", "--jobs", "--format", "--out"];
 
 /// The kind of a script that needs no golden files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,9 +112,14 @@ impl SearchMark {
     fn parse(arguments: &str) -> Result<Self, String> {
         let mut words = shlex::split(arguments).ok_or("a quote is not closed")?.into_iter();
         let count = words.next().and_then(|word| word.parse().ok());
-        match count {
-            Some(schedules @ 1..=MAX_SCHEDULES) => Ok(Self { schedules, options: words.collect() }),
-            _ => Err(format!("expected a number of schedules from 1 to {MAX_SCHEDULES}, as in `search 40`")),
+        let Some(schedules @ 1..=MAX_SCHEDULES) = count else {
+            return Err(format!("expected a number of schedules from 1 to {MAX_SCHEDULES}, as in `search 40`"));
+        };
+        let options: Vec<_> = words.collect();
+        let mut names = options.iter().filter_map(|option| option.split('=').next());
+        match names.find(|name| RESERVED_OPTIONS.contains(name)) {
+            Some(name) => Err(format!("`master test` sets {name} itself")),
+            None => Ok(Self { schedules, options }),
         }
     }
 }

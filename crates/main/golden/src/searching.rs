@@ -40,6 +40,14 @@ struct SearchResult {
     undecided: Option<String>,
     #[serde(default)]
     untried: BTreeMap<String, String>,
+    #[serde(default)]
+    accepted: Vec<AcceptedSchedules>,
+}
+
+#[derive(Deserialize)]
+struct AcceptedSchedules {
+    id: String,
+    seeds: Vec<u64>,
 }
 
 #[derive(Deserialize)]
@@ -80,6 +88,9 @@ pub(super) fn run_search(starter: &RunStarter<'_>, case: &Case, mark: &SearchMar
     let mut second = search_sets(starter, case, mark, &sets)?;
     second.wall += first.wall;
     second.basis.add(&first.basis);
+    if let (Some(own), Some(further)) = (first.notice, &second.notice) {
+        second.notice = Some(format!("{own}; with --seeds: {further}"));
+    }
     Ok(second)
 }
 
@@ -150,9 +161,13 @@ impl SearchResult {
                 outcome.repeat = ShellCommand::new("master -v").script(path).to_string();
             }
         } else if outcome.status.is_passed() {
-            let mut notice = format!("no failure found in {}", counted(self.schedules, "schedule"));
+            let failure = if self.accepted.is_empty() { "failure" } else { "new failure" };
+            let mut notice = format!("no {failure} found in {}", counted(self.schedules, "schedule"));
             if refused_starts > 0 {
                 notice += &format!(", of which {refused_starts} ended at a refusal to start after a disk error");
+            }
+            for AcceptedSchedules { id, seeds } in &self.accepted {
+                notice += &format!("; accepted: {id} in {}", counted(seeds.len() as u64, "schedule"));
             }
             if !self.untried.is_empty() {
                 notice += &format!("; faults not tried: {}", Vec::from_iter(self.untried.into_keys()).join(", "));

@@ -25,6 +25,7 @@ use crate::case_runner::{CaseRunner, Progress};
 use crate::difference::visible;
 use crate::directory::unreferenced;
 use crate::discovery::{FoundScripts, ScriptSelection, discover};
+use crate::excuses::{check_required, is_required};
 use crate::outcome::{CaseOutcome, CaseStatus, UNREFERENCED};
 use crate::prerequisites::{Admission, PrerequisiteResult, Prerequisites};
 use crate::report::Reporters;
@@ -69,6 +70,8 @@ pub struct Summary {
     /// The gaps that concern no single case.
     pub gaps: Vec<Finding>,
     policy: VerdictPolicy,
+    /// The values of `--require`.
+    required: Vec<String>,
     /// Golden files that no script produces. They are searched for only if all scripts are selected, and by the first shard.
     pub unreferenced: Vec<PathBuf>,
     /// Scripts that were not run because of their extensions, such as `A.TXT`. They are listed where unreferenced
@@ -98,6 +101,7 @@ impl Summary {
             ignored_files: found.ignored_files,
             gaps: found.gaps.clone(),
             policy: suite.policy,
+            required: suite.required.clone(),
             unreferenced: Vec::new(),
             left_out: found.left_out.clone(),
             wall: WallTime::default(),
@@ -119,6 +123,10 @@ impl Summary {
             if !self.notes.contains(&note) {
                 self.notes.push(note);
             }
+        }
+        if outcome.status == CaseStatus::Skipped && is_required(&outcome.case, &self.required) {
+            let message = format!("--require selects {}, but it was skipped", outcome.case.shown());
+            self.gaps.push(Finding::new(Code::NothingTested, message));
         }
         self.extra_seeds += outcome.extra_seeds;
         self.without_transcript += usize::from(outcome.passed_without_transcript());
@@ -172,6 +180,7 @@ pub fn test(
     review: Option<Review>,
 ) -> Result<Verdict, ToolError> {
     let found = discover(&suite.selection)?;
+    check_required(suite, &found.cases)?;
     let mut summary = Summary::new(suite, &found);
     summary.gaps.extend(unused_snapshots_option(suite, &found));
     let temporary = TemporaryDirectory::with_prefix("splitbrain-test-");

@@ -66,11 +66,15 @@ fn summary_of_master(rows: &[(&str, &str)]) -> String {
 
 /// Returns the subcommands and options that `common` explains, in its order, each with its label.
 fn rows_of(command: &Command, common: &[Row]) -> Vec<(String, &'static str)> {
-    let row = |(name, text): &Row| match command.get_arguments().find(|option| option.get_long() == Some(name)) {
+    let row = |(name, text): &Row| match command.get_arguments().find(|option| has_name(option, name)) {
         Some(option) if command.find_subcommand(name).is_none() => (label(option), *text),
         Some(_) | None => (format!("  {name}"), *text),
     };
     common.iter().map(row).collect()
+}
+
+fn has_name(option: &Arg, name: &str) -> bool {
+    if option.is_positional() { option.get_id() == name } else { option.get_long() == Some(name) }
 }
 
 fn label(option: &Arg) -> String {

@@ -6,7 +6,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use crate::faults::shape::ClusterShape;
+use crate::faults::shape::{ClusterShape, has_peers};
 
 /// A kind of faults for programs: one value of `--faults`.
 #[derive(Debug)]
@@ -290,6 +290,9 @@ impl FaultKinds {
     /// Returns why no schedule has had a fault of a kind.
     #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only searches of programs report it"))]
     pub(crate) fn why_untried(&self, kind: &FaultKind, cluster: &ClusterShape) -> String {
+        if self.contains(kind) && kind.has(KindTrait::HitsNetwork) && !has_peers(cluster) {
+            return "there is only one server, and they do not reach the clients of a workload".to_owned();
+        }
         if self.contains(kind) {
             return "no schedule had one".to_owned();
         }
