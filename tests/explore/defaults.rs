@@ -42,6 +42,23 @@ fn an_installation_that_was_not_synced_is_no_failure() {
 fn after_a_disk_error_only_lost_data_is_a_failure() {
     let report = explore("refuses", "--faults network,disks --seeds 1..8", 0);
     assert!(report["tried"]["refused_starts"].as_u64() > Some(0), "{report}");
-    let report = explore("ignores-errors", "--faults disks --seeds 1..20 --shrink-limit 0", 1);
-    assert_eq!(report["found"][0]["faults"], json!(["disks"]));
+    for variant in ["ignores-errors", "erases"] {
+        let report = explore(variant, "--faults disks --seeds 1..20 --shrink-limit 0", 1);
+        assert_eq!(report["found"][0]["faults"].as_array().unwrap().last(), Some(&json!("disks")), "{report}");
+    }
+}
+
+#[needs(python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_script_that_a_suite_has_saved_runs_with_its_system() {
+    let project = Project::with_files(&[
+        ("journal.py", include_str!("journal.py")),
+        ("system.txt", "run \"python3 -S journal.py never-syncs\" agreement consensus cas=no servers=1\n"),
+        ("scripts/s.txt", "# master test: search 8 --faults power\ncluster servers=1\nworkload register\n"),
+    ]);
+    for scripts in ["scripts", "found"] {
+        let output = golden(&project.master(&["test", "--system", "system.txt", scripts]).output().unwrap());
+        assert!(output.starts_with("exit code: 1") && output.contains("1 script: 1 failed"), "{output}");
+    }
 }

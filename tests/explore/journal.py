@@ -15,6 +15,10 @@ if VARIANT == "installs":
         sys.exit("the installation is incomplete")
 if VARIANT == "refuses" and os.path.exists("/tmp/had-error"):
     sys.exit("the log may be damaged")
+if VARIANT == "erases" and os.path.exists("/tmp/had-error"):
+    os.truncate("log", 0)
+    os.remove("/tmp/had-error")
+    sys.exit("the log was damaged; start again")
 
 log = os.open("log", os.O_RDWR | os.O_CREAT | os.O_APPEND)
 with open("log") as old:

@@ -1,5 +1,7 @@
 //! The comments that make a script optional, a search or a known failure.
 
+use test_needs::needs;
+
 use crate::support::binary::golden;
 use crate::support::project::Project;
 
@@ -29,7 +31,13 @@ fn an_optional_scenario_fails_only_if_it_is_required() {
     assert_prints(&["optional"], PASSES, &[], 0, "1 passed");
     assert_prints(&["optional"], UNMET, &[], 0, "1 script: 1 not offered");
     assert_prints(&["optional"], UNMET, &["--require", "other"], 2, "--require other: no selected optional scenario");
-    assert_prints(&["optional", "skip not yet"], UNMET, &["--require", "a.txt"], 5, "--require selects a, but it was");
+    assert_prints(
+        &["optional", "skip not yet"],
+        UNMET,
+        &["--require", "a.txt"],
+        5,
+        "--require selects scripts/a.txt, but it was",
+    );
     assert_prints(&["optional"], UNMET, &["--require", "a.txt"], 1, "1 failed");
     assert_prints(&["optional"], UNMET, &["--format", "json"], 0, r#""status":"not-offered""#);
 }
@@ -63,6 +71,25 @@ fn a_malformed_comment_is_an_error() {
     ] {
         assert_prints(&[mark], PASSES, &[], 2, text);
     }
+}
+
+#[test]
+fn a_comment_without_an_effect_is_a_warning() {
+    let late = format!("{PASSES}# master test: search 2\n");
+    let capital = format!("# Master test: search 2\n{PASSES}");
+    for (marks, script) in [(&["scenario", "serach 2"][..], PASSES), (&["scenario"], &late), (&["scenario"], &capital)]
+    {
+        assert_prints(marks, script, &[], 0, "has no effect");
+        assert_prints(marks, script, &["--deny-warnings"], 1, "has no effect");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_failed_command_fails_an_optional_scenario_unless_that_allows_it() {
+    let script = "run \"sleep 99\" network=ip\ncluster servers=1\nexec s1 \"test -s {data}/x\"\n";
+    assert_prints(&["optional"], script, &[], 1, "1 failed");
+    assert_prints(&["optional exec-failed"], script, &[], 0, "1 not offered");
 }
 
 #[test]

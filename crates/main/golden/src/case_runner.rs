@@ -88,7 +88,6 @@ impl CaseRunner<'_> {
             SkipComment::NearMiss(notice) => runs.notices.push(notice),
             SkipComment::Absent => {}
         }
-        runs.notices.extend(case.marks.notice.clone());
         if let Some(error) = &case.marks.error {
             let differences = vec![GoldenDifference::problem(&case.script, error)];
             return CaseOutcome { differences, ..self.without_run(case, CaseStatus::Mistake) };

@@ -19,6 +19,9 @@ const PASSES_AGAIN: &str = "this known failure passes; remove its comment `# mas
 
 /// Gives an outcome the status that the comments of its script call for.
 pub(super) fn apply_marks(suite: &Suite, outcome: &mut CaseOutcome) {
+    if let Some(text) = outcome.case.marks.warning.clone() {
+        add_warning(suite, outcome, Finding::new(Code::IgnoredMark, text));
+    }
     if is_not_offered(suite, outcome) {
         let reason = visible(&cause(outcome).unwrap_or_default());
         return excuse(outcome, CaseStatus::NotOffered, reason);
@@ -29,13 +32,16 @@ pub(super) fn apply_marks(suite: &Suite, outcome: &mut CaseOutcome) {
         let cause = visible(&cause(outcome).unwrap_or_default());
         excuse(outcome, CaseStatus::KnownFailure, format!("{reason} ({cause})"));
     } else if outcome.status.is_passed() {
-        let gap = Finding::new(Code::KnownFailurePassed, PASSES_AGAIN);
-        let status = CaseStatus::decided([&gap], None, suite.policy);
-        if status.is_failure() {
-            outcome.status = status;
-        }
-        outcome.gaps.push(gap);
+        add_warning(suite, outcome, Finding::new(Code::KnownFailurePassed, PASSES_AGAIN));
     }
+}
+
+fn add_warning(suite: &Suite, outcome: &mut CaseOutcome, warning: Finding) {
+    let status = CaseStatus::decided([&warning], None, suite.policy);
+    if status.is_failure() && outcome.status.is_passed() {
+        outcome.status = status;
+    }
+    outcome.gaps.push(warning);
 }
 
 fn has_failed(outcome: &CaseOutcome) -> bool {
@@ -69,8 +75,10 @@ pub(super) fn check_required(suite: &Suite, cases: &[Case]) -> Result<(), ToolEr
 
 /// Returns whether a run has failed, but only in ways that a correct store may.
 fn only_lacks(run: &ScriptOutcome, allowed: &[Code]) -> bool {
-    let has_failed_as_allowed = run.is_stopped_by_refusal || run.stop.is_none() && !run.failures.is_empty();
-    has_failed_as_allowed && run.violations().all(|failure| allowed.contains(&failure.finding.code))
+    // A command does not tell lost data from a lack of service, and the usual one examines data.
+    let commands = run.failures.iter().filter(|failure| failure.finding.code == Code::ExecFailed);
+    let mut violations = run.violations().chain(commands);
+    run.stop.is_none() && !run.failures.is_empty() && violations.all(|failure| allowed.contains(&failure.finding.code))
 }
 
 fn excuse(outcome: &mut CaseOutcome, status: CaseStatus, reason: String) {

@@ -44,8 +44,8 @@ pub(super) struct TestMarks {
     pub known_failure: Option<String>,
     /// What is wrong with one of the comments.
     pub error: Option<String>,
-    /// A remark on a comment that looks like a mark, but is none.
-    pub notice: Option<String>,
+    /// What is wrong with a comment that looks like a mark, but is none.
+    pub warning: Option<String>,
 }
 
 /// The search that a script asks for.
@@ -63,12 +63,26 @@ impl TestMarks {
     }
 
     fn in_source(source: &Source) -> Self {
-        let lines = source.lines().map(|line| line.text.trim());
-        let comments = lines.filter(|line| !line.is_empty() && *line != "---").map_while(comment_in);
         let mut marks = Self::default();
-        for text in comments.filter_map(|comment| comment.strip_prefix(PREFIX)) {
-            if let Err(error) = marks.add(text) {
-                marks.error = Some(visible(&format!("`# {PREFIX}{text}`: {error}")));
+        let mut is_before_commands = true;
+        for line in source.lines().map(|line| line.text.trim()) {
+            let Some(comment) = comment_in(line) else {
+                is_before_commands &= line.is_empty() || line == "---";
+                continue;
+            };
+            match comment.strip_prefix(PREFIX) {
+                // `skipping.rs` reads this one, and reports its variants.
+                _ if comment.to_lowercase().starts_with("master test: skip") => {}
+                Some(text) if is_before_commands => {
+                    if let Err(error) = marks.add(text) {
+                        marks.error = Some(visible(&format!("`# {comment}`: {error}")));
+                    }
+                }
+                _ if comment.to_lowercase().starts_with(PREFIX.trim_end()) => {
+                    let remedy = format!("write `# {PREFIX}…` before the first command");
+                    marks.warning = Some(visible(&format!("`# {comment}` has no effect; {remedy}")));
+                }
+                _ => {}
             }
         }
         if marks.search.is_some() && marks.optional.is_some() {
@@ -97,11 +111,9 @@ impl TestMarks {
                 }
                 self.known_failure = Some(visible(reason));
             }
-            // `skipping.rs` reads this one, and reports its variants.
-            _ if word.to_lowercase().starts_with("skip") => {}
             _ => {
                 let known = "scenario, prerequisite, optional, search, known failure or skip";
-                self.notice = Some(visible(&format!("`# {PREFIX}{text}` has no effect; expected {known}")));
+                self.warning = Some(visible(&format!("`# {PREFIX}{text}` has no effect; expected {known}")));
             }
         }
         Ok(())

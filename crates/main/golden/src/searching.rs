@@ -192,7 +192,7 @@ impl FoundScript {
         }
         text.extend(self.id.iter().map(|id| format!("id: {id}\n")));
         if let Some(path) = &self.saved {
-            text += &format!("saved: {}; to keep it as a test, move it to your scripts\n", shell_word(path));
+            text += &format!("saved: {}; to keep it as a test, move it beside the search\n", shell_word(path));
         }
         text
     }

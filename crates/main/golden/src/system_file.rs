@@ -5,7 +5,7 @@
 
 use std::path::{Component, Path, PathBuf};
 
-use splitbrain_commands::{TABLE, own_program};
+use splitbrain_commands::{Statement, TABLE, own_program};
 use splitbrain_core::base::ToolError;
 use splitbrain_script::{Source, parse};
 
@@ -46,10 +46,20 @@ impl SystemFile {
         }
     }
 
-    /// Returns whether a script runs on this system. The default leaves alone one that has its own `run` line.
+    /// Returns whether a script runs on this system. The default leaves alone one that has its own `run` line. Every
+    /// system leaves alone one that has a copy of it, as a script that a search has saved does.
     #[must_use]
     pub fn applies_to(&self, script: &Source) -> bool {
-        !self.is_default || !parse(&TABLE, script).is_ok_and(|script| own_program(&script.statements).is_some())
+        let Ok(script) = parse(&TABLE, script) else { return true };
+        own_program(&script.statements).is_none() || !(self.is_default || self.is_copied_in(&script.statements))
+    }
+
+    fn is_copied_in(&self, statements: &[Statement]) -> bool {
+        let description = |statements: &[Statement]| -> Vec<String> {
+            statements.iter().filter(|it| it.command.describes_system).map(Statement::canonical).collect()
+        };
+        let Ok(source) = Source::from_file(&self.path) else { return false };
+        parse(&TABLE, &source).is_ok_and(|system| description(&system.statements) == description(statements))
     }
 
     /// Finds a file that no option has named.

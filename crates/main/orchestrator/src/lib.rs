@@ -69,7 +69,7 @@ pub use runtime::{Capabilities, Runtime};
 pub use shown_block::{InspectedPage, ShownBlock};
 pub use simulation::{
     Assertions, CallParty, CallTrap, Conduct, ConsoleWait, DiskExit, DurableLog, Interceptor, KnownAssertion,
-    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, RequestAtConsole, SeenCall, SentMessages,
+    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, RequestAtConsole, START_TIME, SeenCall, SentMessages,
     SimulatedCluster, StallLog, StartConfig, WatchId,
 };
 pub use system_parts::{ConsoleDescription, ConsoleLine, PartSource, StartKind, StartLine, SystemPart};

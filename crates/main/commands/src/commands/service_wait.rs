@@ -5,6 +5,8 @@
 //!
 //! Deliberately missing: a failure. The lines that follow check what the servers must do by then.
 
+use std::slice;
+
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::wire::Completion;
 use splitbrain_orchestrator::{PartSource, RunError, SystemPart};
@@ -67,9 +69,12 @@ fn is_served(experiment: &mut Experiment, servers: &[NodeName]) -> Result<bool, 
     let is_free = |node: &NodeName| can_probe(experiment, *node) && !experiment.system().operations().is_busy(*node);
     let Some(client) = nodes.into_iter().find(is_free) else { return Ok(false) };
     let key = experiment.settings().probe_key(client);
-    let reads = experiment.client().read_keys(servers, &[key], Retries::None, |_, _| false)?;
-    if reads.len() < servers.len() || reads.values().flatten().any(Result::is_err) {
-        return Ok(false);
+    // One at a time, so that at most one timeout extends the wait.
+    for server in servers {
+        let reads = experiment.client().read_keys(&[*server], slice::from_ref(&key), Retries::None, |_, _| false)?;
+        if reads.is_empty() || reads.values().flatten().any(Result::is_err) {
+            return Ok(false);
+        }
     }
     let write = next_probe(experiment, client);
     let ticket = submit(experiment, client, write)?;

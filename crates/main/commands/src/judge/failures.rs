@@ -20,9 +20,6 @@ pub struct ScriptFailure {
     /// What has happened to a program, if that is the finding.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub program: Option<ProgramFailure>,
-    /// Whether the finding is that a server has refused to start on the files that a disk error has left.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_refused_start: bool,
     /// Why requests seem to have no answers, if the programs have shown that.
     pub cause: Option<String>,
     /// The note that names the included file or the round of the command.

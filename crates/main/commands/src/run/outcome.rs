@@ -67,8 +67,6 @@ pub struct ScriptOutcome {
     pub lacks_roles: bool,
     /// Whether a server has refused to start on the files that a disk error has left.
     pub has_refused_start: bool,
-    /// Whether that refusal has stopped the run.
-    pub is_stopped_by_refusal: bool,
     /// The time for a failover that `checkup` has found necessary, if the script allows less.
     pub needed_failover: Option<Span>,
     /// Whether the run has used real time, from its beginning or later.
@@ -95,8 +93,7 @@ impl ScriptOutcome {
 
     /// Returns the failures that a lack of service cannot explain, such as a lost write or a stale read.
     pub fn violations(&self) -> impl Iterator<Item = &ScriptFailure> {
-        let failures = self.failures.iter();
-        failures.filter(|failure| !failure.is_refused_start && !failure.finding.code.may_follow_from_outage())
+        self.failures.iter().filter(|failure| !failure.finding.code.may_follow_from_outage())
     }
 
     /// Returns the verdict under a policy of the user.
@@ -117,10 +114,8 @@ impl Runner {
         // This comes first, because a sanitizer report that the error quotes needs no failure of its own.
         let stopped = result.as_ref().err().map(|error| self.explain(error));
         let is_stopped = matches!(result, Err(RunError::Limit(_) | RunError::Node(_) | RunError::Interrupted));
-        let is_refusing = |node: &NodeName| self.cluster().has_refused_start(*node);
-        let is_stopped_by_refusal = matches!(result, Err(RunError::Node(failure)) if is_refusing(&failure.node));
-        let has_refused_start = self.cluster().node_names().iter().any(is_refusing)
-            || self.experiment.judge().failures().iter().any(|failure| failure.is_refused_start);
+        let cluster = self.cluster();
+        let has_refused_start = cluster.node_names().into_iter().any(|node| cluster.has_refused_start(node));
         // A search passes over a refusal to start, which must not hide the wrong responses before it.
         if is_stopped || has_refused_start {
             let _ = self.judge_history_so_far();
@@ -155,7 +150,6 @@ impl Runner {
             tested_services: self.tested_services(),
             lacks_roles: self.experiment.roles().election_wait.lacks_roles,
             has_refused_start,
-            is_stopped_by_refusal,
             needed_failover: self.experiment.judge().needed_failover(),
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),

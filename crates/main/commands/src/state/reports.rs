@@ -47,8 +47,6 @@ pub struct Reports {
     buffer: Option<Vec<BufferedOutput>>,
     /// The details of the failure that the current command is about to report.
     pub(super) details: Option<FailureDetails>,
-    /// Whether the failure that is being reported is a refusal to start after a disk error.
-    is_refused_start: bool,
     /// The names of the workloads whose kinds of requests servers have got, from any command.
     tested_workloads: BTreeSet<&'static str>,
     /// What a test gets back, while its orders run. An observer could not collect this, because reruns mute the trace.
@@ -404,12 +402,6 @@ impl Experiment {
             CommandFailure::NotReady(..) => Some(ProgramFailure::NotReady),
             _ => None,
         };
-        self.reports.is_refused_start = match failure {
-            CommandFailure::CrashLoop(node, ..)
-            | CommandFailure::ProgramCrashed(node, ..)
-            | CommandFailure::UnexpectedExit(node, ..) => self.system.cluster().has_refused_start(*node),
-            _ => false,
-        };
         if let Some(details) = FailureDetails::of_program(failure, &self.system.settings().services) {
             self.reports.details = Some(details);
         }
@@ -499,7 +491,6 @@ impl Experiment {
             check,
             kind: kind.clone(),
             program,
-            is_refused_start: std::mem::take(&mut self.reports.is_refused_start),
             cause,
             origin,
             explanation: explanation.clone(),

@@ -25,8 +25,8 @@ pub struct ProgramDisk {
     pub kept_at_crash: Option<KeptChanges>,
     /// The fault that has last made a call of this incarnation fail.
     pub(super) last_failure: Option<FaultSource>,
-    /// Whether a fault has made any call of this incarnation fail.
-    pub has_failed_call: bool,
+    /// The line of the last fault that has made a call of this incarnation fail, even if the program has recovered.
+    pub failed_by_line: Option<usize>,
 }
 
 impl NodeDisk {
@@ -93,7 +93,7 @@ impl NodeDisk {
             Some(CallFault::Full) => {
                 let Some(full) = &mut self.faults.full else { return };
                 full.has_effect = true;
-                self.program.has_failed_call = true;
+                self.program.failed_by_line = Some(full.line);
                 self.program.last_failure = Some(FaultSource { line: full.line, effect: DiskExitCause::Full });
             }
             Some(CallFault::Fail) => {
@@ -103,7 +103,7 @@ impl NodeDisk {
                 };
                 let Some((_, fail)) = self.faults.failing.iter_mut().find(|(calls, _)| is_hit(calls)) else { return };
                 fail.has_effect = true;
-                self.program.has_failed_call = true;
+                self.program.failed_by_line = Some(fail.line);
                 self.program.last_failure = Some(FaultSource { line: fail.line, effect: DiskExitCause::Failed });
             }
             Some(CallFault::Lie) => {

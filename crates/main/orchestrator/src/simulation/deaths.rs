@@ -77,9 +77,8 @@ impl SimulatedCluster {
             }
             _ => return Err(self.node_failure(name, error)),
         };
-        self.note_possible_refusal(name);
+        let Some(cause) = self.explain_exit(name, state) else { return Err(self.node_failure(name, error)) };
         let node = self.node(name);
-        let Some(cause) = node.disk.exit_cause(state) else { return Err(self.node_failure(name, error)) };
         let stderr_line = node.host.as_ref().and_then(|host| host.last_stderr_lines().pop());
         let stderr_line = stderr_line.unwrap_or_else(|| "its log is empty".to_owned());
         let how = if node.program.spec().is_some() { Some(how) } else { None };

@@ -93,7 +93,7 @@ pub use consoles::ConsoleWait;
 pub use endpoints::RequestAtConsole;
 pub use lifecycle::StartConfig;
 pub use links::LinkState;
-pub use node::{DiskExit, NodeExit};
+pub use node::{DiskExit, NodeExit, START_TIME};
 pub use operations::OperationId;
 pub use recovery::DurableLog;
 pub use sent_messages::SentMessages;

@@ -11,14 +11,14 @@ use splitbrain_core::trace::Death;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::disk::DiskSpace;
 use splitbrain_core::wire::{Digest, StateChange};
-use splitbrain_core::wording::{CommandFailure, NoEffect, UnreportedWrite};
+use splitbrain_core::wording::{CommandFailure, DiskExitCause, NoEffect, UnreportedWrite};
 use splitbrain_protocols::node::NodeOutput;
 use splitbrain_protocols::replicated::ReportedStatus;
 
 use crate::clock::NodeClock;
 use crate::console::NodeConsole;
 use crate::crash::PendingCrash;
-use crate::disk::{FaultSource, NodeDisk};
+use crate::disk::{FaultSource, NodeDisk, NodeState};
 use crate::hosts::{
     Host, HostedProcess, NetworkDevice, ProgramEnd, ReadinessProbe, SteppedProcess, SupervisorMailbox, WallClockProgram,
 };
@@ -27,7 +27,7 @@ use crate::queue::EventKey;
 use crate::runtime::{Capabilities, Runtime};
 
 /// A program that exits this soon after its start has not started. Many listen before they read their files.
-const START_TIME: Span = Span::seconds(2);
+pub const START_TIME: Span = Span::seconds(2);
 
 /// The crashes of one incarnation.
 #[derive(Default)]
@@ -44,8 +44,8 @@ pub(super) struct ProcessCrashes {
 #[derive(Default)]
 pub(super) struct StartRecord {
     pub at: Time,
-    /// Whether a disk call has failed earlier, and no incarnation has got through its start since then.
-    pub follows_disk_error: bool,
+    /// The line of the fault that has made a disk call fail, if no incarnation has got through its start since then.
+    pub disk_error_line: Option<usize>,
     pub is_refused: bool,
 }
 
@@ -169,16 +169,22 @@ impl SimulatedNode {
     /// Begins the record of an incarnation, while the disk still has the facts of the last one.
     pub fn note_start(&mut self, now: Time) {
         let has_started = self.last_death.is_some_and(|(_, at)| at > self.start.at + START_TIME);
-        let is_unproven = self.start.follows_disk_error && (self.start.is_refused || !has_started);
-        let follows_disk_error = self.disk.program.has_failed_call || is_unproven;
-        self.start = StartRecord { at: now, follows_disk_error, is_refused: false };
+        let is_unproven = self.start.is_refused || !has_started;
+        let earlier = if is_unproven { self.start.disk_error_line } else { None };
+        self.start =
+            StartRecord { at: now, disk_error_line: self.disk.program.failed_by_line.or(earlier), is_refused: false };
     }
 
-    /// Notes that the program has ended by itself, in a way that a disk error can explain.
-    pub fn note_possible_refusal(&mut self, now: Time) {
-        let start = &mut self.start;
-        let has_own_error = self.disk.program.has_failed_call;
-        start.is_refused |= start.follows_disk_error && !has_own_error && now <= start.at + START_TIME;
+    /// Returns the disk fault that may have made the program end by itself, and notes if that is a refusal to start.
+    pub fn explain_exit(&mut self, state: NodeState, now: Time) -> Option<FaultSource> {
+        let is_starting = self.disk.program.failed_by_line.is_none() && now <= self.start.at + START_TIME;
+        match self.start.disk_error_line {
+            Some(line) if is_starting => {
+                self.start.is_refused = true;
+                Some(FaultSource { line, effect: DiskExitCause::Contents })
+            }
+            _ => self.disk.exit_cause(state),
+        }
     }
 
     pub fn is_alive(&self) -> bool {

@@ -59,8 +59,7 @@ impl SimulatedCluster {
         if !has_disk || !may_follow_from_disk_fault(signal) {
             return None;
         }
-        self.note_possible_refusal(name);
-        let cause = self.node(name).disk.exit_cause(NodeState::Running)?;
+        let cause = self.explain_exit(name, NodeState::Running)?;
         Some(format!("the disk fault of line {} excuses that", cause.line))
     }
 

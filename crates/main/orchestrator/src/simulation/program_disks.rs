@@ -6,7 +6,7 @@ use splitbrain_core::trace::{Death, Event, NodeEvent};
 use splitbrain_core::wire::program_disk::{CallFault, CrashOutcome, DiskOrder};
 
 use crate::crash::{CrashAtCall, PendingCrash};
-use crate::disk::DiskAfterCrash;
+use crate::disk::{DiskAfterCrash, FaultSource, NodeState};
 use crate::hosts::DiskAnswer;
 use crate::run_error::RunError;
 use crate::simulation::node::SimulatedNode;
@@ -19,10 +19,10 @@ impl SimulatedCluster {
         self.nodes.get(name).is_some_and(|node| node.start.is_refused)
     }
 
-    /// Notes that a program has ended by itself, in a way that a disk error can explain.
-    pub(super) fn note_possible_refusal(&mut self, name: NodeName) {
+    /// Returns the disk fault that may have made a node end by itself.
+    pub(super) fn explain_exit(&mut self, name: NodeName, state: NodeState) -> Option<FaultSource> {
         let now = self.now;
-        self.node(name).note_possible_refusal(now);
+        self.node(name).explain_exit(state, now)
     }
 
     /// Returns whether a supervisor simulates the disk of a server, or did so before the server died.

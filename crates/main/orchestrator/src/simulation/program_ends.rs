@@ -152,9 +152,8 @@ impl SimulatedCluster {
     /// Describes an exit that the script has not asked for. It is a failure, unless a disk fault explains it.
     fn unexpected_exit(&mut self, name: NodeName, end: &ProgramEnd, log: Vec<String>) -> NodeExit {
         let how = end.how.clone();
-        self.note_possible_refusal(name);
         if self.has_program_disk(name)
-            && let Some(cause) = self.node(name).disk.exit_cause(NodeState::Running)
+            && let Some(cause) = self.explain_exit(name, NodeState::Running)
         {
             let stderr_line = log.last().cloned().unwrap_or_default();
             let disk_exit = DiskExit { cause, how: Some(how), stderr_line, received: None };

@@ -611,6 +611,8 @@ codes! {
     }
 
     Warning, NoEvidence, Host {
+        /// A search has not counted a failed check, because a server had refused to start after a disk error.
+        CheckAfterRefusal = "check-after-refusal",
         /// The script has no commands.
         EmptyScript = "empty-script",
         /// The load of a search does not run during its faults.
@@ -695,6 +697,8 @@ codes! {
         BroadAcceptance = "broad-acceptance",
         /// A test that is marked as a known failure has passed.
         KnownFailurePassed = "known-failure-passed",
+        /// A comment looks like one for `master test`, but has no effect.
+        IgnoredMark = "ignored-mark",
         /// A search has left out its own check of liveness, which nobody had asked for.
         LivenessSkipped = "liveness-skipped",
         /// A search has guessed the leader, because `role` never named one.

@@ -275,6 +275,8 @@ impl Stage<'_> {
     /// Restarts those of these servers that faults have ended. Nobody waits for them, because they may need a quorum.
     pub fn restart(&mut self, mut servers: Vec<NodeName>) -> Result<(), Halt> {
         servers.retain(|server| self.hit.contains(server) && !self.run.cluster().runs_program(*server));
+        // The recovery gives these their next start.
+        servers.retain(|server| !self.run.cluster().has_refused_start(*server));
         // The reboot after such a start would leave lock files without their contents.
         for fault in &self.active {
             if let Action::Server(action) = fault

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
 use splitbrain_core::fault::ClockFault;
+use splitbrain_orchestrator::START_TIME;
 
 use crate::action::{Action, Impairment, ProcessAfter, SelectedNodes, ServerAction};
 use crate::plan::{Origin, Plan, PlanLine};
@@ -102,6 +103,8 @@ struct Damage {
     ended: BTreeSet<NodeName>,
     /// After a failed sync, only a reboot makes the page cache agree with the disk.
     needs_reboot: BTreeSet<NodeName>,
+    /// Whether a disk call may have failed, so that a server may refuse to start.
+    has_disk_error: bool,
     /// The faults whose impairment is not healed yet.
     unhealed: Vec<ServerAction>,
     /// What remains of the longest aftermath of the healed faults.
@@ -128,6 +131,7 @@ impl Damage {
             ProcessAfter::MaybeDown => self.down.add(servers),
             ProcessAfter::Ready => self.down.remove(servers),
         }
+        self.has_disk_error |= action.fails_disk_calls() || action.fills_disk();
         if action.fails_syncs() {
             self.needs_reboot.extend(servers.clone().among(&[]));
         }
@@ -229,13 +233,18 @@ impl Damage {
         if !rebooted.is_empty() {
             actions.push(ServerAction::Crash(rebooted.into()).into());
         }
-        if !self.down.is_empty() || !self.needs_restart.is_empty() || self.has(Impairment::PendingCrash) {
-            let restart = match limit {
-                Some(limit) => ServerAction::RestartWithin(limit),
-                None => ServerAction::Restart(SelectedNodes::All),
-            };
-            actions.push(restart.into());
+        if self.down.is_empty() && self.needs_restart.is_empty() && !self.has(Impairment::PendingCrash) {
+            return actions;
         }
+        let Some(limit) = limit else {
+            actions.push(ServerAction::Restart(SelectedNodes::All).into());
+            return actions;
+        };
+        if self.has_disk_error {
+            // A server may repair or erase its files before it exits, so only a second refusal ends the test of its data.
+            actions.extend([ServerAction::RestartWithoutWait(SelectedNodes::All).into(), Action::Wait(START_TIME)]);
+        }
+        actions.push(ServerAction::RestartWithin(limit).into());
         actions
     }
 }

@@ -177,10 +177,9 @@ impl ScheduleFailure {
     /// Returns why a run did not pass: what stopped it, or else its first failed check.
     pub(super) fn of(outcome: &ScriptOutcome, recorder: Option<&HeadlineRecorder>) -> Option<Self> {
         let stopped = |cause, kind| Some(Self::new(cause, kind, outcome.stopped.clone()?));
-        let has_no_other_stop = outcome.stop.is_none() || outcome.is_stopped_by_refusal;
         match outcome.verdict {
             // A correct server may refuse the files that a disk error has left.
-            Verdict::Failed | Verdict::NodeFault if outcome.has_refused_start && has_no_other_stop => {
+            Verdict::Failed if outcome.has_refused_start => {
                 Some(Self::of_check(outcome.violations().next()?, recorder))
             }
             Verdict::Failed => Some(Self::of_check(outcome.failures.first()?, recorder)),

@@ -115,6 +115,8 @@ impl From<SystemError> for ScheduleOutcome {
 }
 
 const NO_FAULT: &str = "no fault had an effect; choose other --faults, or let the nodes exchange messages meanwhile";
+const CHECK_AFTER_REFUSAL: &str = "an `exec` or `expect` failed while a server refused to start after a disk error, and \
+                                   was not counted; check the data with a workload, which tells a loss from an outage";
 const NOTHING_TO_CHECK: &str =
     "there was nothing to check during or after the faults; add a check after them, or lengthen the workload";
 
@@ -164,6 +166,7 @@ impl RunConfig {
         let LiveRun { mut runner, plan, early_judgments, mut support, events, may_flood, .. } = run;
         let mut is_supervised_timeout = false;
         let mut has_refused_start = false;
+        let mut excused_check = None;
         let mut finish = |end| {
             let result = match end {
                 Ok(()) => runner.end(),
@@ -179,6 +182,7 @@ impl RunConfig {
             }
             let outcome = runner.outcome(&result);
             has_refused_start = outcome.has_refused_start;
+            excused_check = excused_check_of(&outcome);
             failure_of(&outcome, recorder.as_ref(), may_flood, interruption)
         };
         // Servers still take steps while a run ends, so they may panic there too.
@@ -187,7 +191,8 @@ impl RunConfig {
             Ok(failure) => failure,
             Err(panic) => Some(panic),
         };
-        let checks = runner.passed_checks().map(|name| (name.to_owned(), 1)).collect();
+        let passed = if has_refused_start { Vec::new() } else { runner.passed_checks().collect() };
+        let checks = passed.into_iter().map(|name| (name.to_owned(), 1)).collect();
         let steps = runner.events();
         let uses_wall_clock = runner.cluster().goes_by_wall_clock();
         let assertions = runner.cluster().assertions();
@@ -198,6 +203,7 @@ impl RunConfig {
         if has_refused_start {
             // The checks could not end, through no fault of the script.
             gaps.retain(|it| !is_lack_of_evidence(&it.gap));
+            gaps.extend(excused_check.map(SearchGap::from));
         } else if is_unjudged && protocol.is_none() && !is_undecided {
             // With state machines the search also chooses the operations, so a user has no remedy.
             gaps.push(Finding::new(Code::NothingToCheck, NOTHING_TO_CHECK).into());
@@ -286,6 +292,13 @@ fn has_idle_disks(cluster: &SimulatedCluster) -> bool {
     let nodes = cluster.node_names();
     let has_disks = nodes.iter().any(|node| cluster.has_program_disk(*node));
     has_disks && nodes.iter().all(|node| cluster.disk_calls(*node) == 0)
+}
+
+/// Returns a warning if one of the script's own checks has failed after a refusal to start. Unlike a built-in check, it
+/// does not tell wrong data from a lack of service.
+fn excused_check_of(outcome: &ScriptOutcome) -> Option<Finding> {
+    let has_failed = outcome.failures.iter().any(|it| matches!(it.finding.code, Code::ExecFailed | Code::Unexpected));
+    has_failed.then(|| Finding::new(Code::CheckAfterRefusal, CHECK_AFTER_REFUSAL))
 }
 
 /// Returns the failure of a run, unless the servers are not to blame.
