@@ -112,7 +112,7 @@ fn the_last_crash_of_the_chosen_server_is_rewritten_in_either_notation() {
     for project in [project, project_with(&yaml)] {
         let report = report_of(&project, &["--node", "s1"]);
         assert_eq!(report["seeds"], json!([{"seed": 1, "server": "s1", "torn": true, "first": 3, "last": 4}]));
-        let expected = format!("seed 1\n{before}may crash s1 at call 3 torn\ncrash s2\n{after}");
+        let expected = format!("seed 1\n{before}may crash s1 at call 3 keep-none\ncrash s2\n{after}");
         assert_eq!(report["groups"][0]["first"]["script"], expected);
     }
 }

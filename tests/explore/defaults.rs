@@ -58,7 +58,8 @@ fn a_script_that_a_suite_has_saved_runs_with_its_system() {
         ("scripts/s.txt", "# master test: search 8 --faults power\ncluster servers=1\nworkload register\n"),
     ]);
     for scripts in ["scripts", "found"] {
-        let output = golden(&project.master(&["test", "--system", "system.txt", scripts]).output().unwrap());
+        let output =
+            golden(&project.master(&["test", "--system", "system.txt", "--scripts", scripts]).output().unwrap());
         assert!(output.starts_with("exit code: 1") && output.contains("1 script: 1 failed"), "{output}");
     }
 }

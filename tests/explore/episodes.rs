@@ -82,7 +82,7 @@ fn each_survivable_fault_is_generated() {
     ] {
         let script = store(variant, servers, &format!("nemesis for {time}\nwait 2s\nexpect alive s1"));
         let script = script.replace("gateway=redis", "network=ip");
-        assert_found(&project, "--faults survivable --seeds 1..20", &script, variant, cause);
+        assert_found(&project, "--seeds 1..60", &script, variant, cause);
     }
 }
 

@@ -41,12 +41,14 @@ fn finding(project: &Project, (bug, fix): (&str, &str)) -> String {
 #[ignore = "slow"]
 fn a_missing_sync_is_found_only_with_power() {
     let project = project_with_store("never-syncs");
-    let notice = "notice: faults not tried: power loss and slow disks; to include them, use `--faults all,power`";
-    let default = explore(&project, "--seeds 1..2", 0);
-    assert!(default.split_once("stderr:").is_some_and(|(_, stderr)| stderr.contains(notice)), "{default}");
-    assert!(!explore(&project, "--faults power --seeds 1..5", 1).contains("not tried"));
+    let narrowed = explore(&project, "--faults processes --seeds 1..2", 0);
+    assert!(narrowed.lines().any(|line| line.starts_with("not tried") && line.contains("power")), "{narrowed}");
+    assert!(explore(&project, "--seeds 1..5", 1).contains("\nfaults: power\n"));
     let script = finding(&project, ("never-syncs", "syncs"));
-    assert!(script.matches("\ncrash ").count() == 1 && !script.contains("\ndisk "), "{script}");
+    assert!(
+        script.matches("\ncrash ").count() == 1 && !script.replace("disk all sync", "").contains("\ndisk "),
+        "{script}"
+    );
 }
 
 #[needs(python3, ptrace)]
@@ -62,9 +64,9 @@ fn an_answer_before_the_end_of_a_sync_is_found() {
 #[test]
 #[ignore = "slow"]
 fn a_store_that_syncs_is_not_accused() {
-    let output = explore(&project_with_store("syncs"), "--faults all,power --seeds 1..6", 0);
+    let output = explore(&project_with_store("syncs"), "--seeds 1..6", 0);
     assert!(
-        output.contains("changes of disks") && output.contains("durable 6") && !output.contains("not tried"),
+        output.contains("changes of disks") && output.contains("durable 6") && !output.contains("no schedule had"),
         "{output}"
     );
 }
@@ -84,7 +86,7 @@ fn redis_loses_writes_unless_it_always_syncs() {
 fn built_in_servers_of_a_script_lose_power_too() {
     let project = Project::with_script("cluster servers=3 protocol=raft\nwait 1s\nworkload durable rate=5 time=8s\n");
     let output = explore(&project, "--faults power --seeds 1..2", 0);
-    assert!(output.contains("restarts") && output.contains("not tried: network faults, kills and pauses;"), "{output}");
+    assert!(output.contains("restarts") && output.contains("not tried: network, processes (--faults"), "{output}");
 }
 
 #[needs(python3)]

@@ -460,9 +460,9 @@ fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() 
     let output = golden(&spared);
     assert!(output.starts_with("exit code: 0\n") && output.contains("found: 0"), "{output}");
     assert!(output.contains("warning: 2 schedules (seeds 1, 2): no fault had an effect"), "{output}");
-    let found = explore(&["--seeds", "7"]);
+    let found = explore(&["--seeds", "1"]);
     assert!(
-        found.status.code() == Some(1) && golden(&found).contains("its state, use `--faults network`"),
+        found.status.code() == Some(1) && golden(&found).contains("to leave out processes: --faults network"),
         "{}",
         golden(&found)
     );

@@ -187,12 +187,12 @@ fn each_request_of_an_unknown_protocol_is_tried() {
 #[needs(cc, ptrace)]
 #[test]
 #[ignore = "slow"]
-fn outages_run_last_and_keep_their_numbers() {
+fn outages_run_last() {
     let project = shop(SHOP);
     let sweep = format!("{EXPLORE} --set bug=exits --calls restart-callee,outage");
-    // The screening has an outage and then a restart for each callee. The API exits at both faults of the ledger.
-    assert_says(&master(&project, &sweep, 1), "seed 4: the test fails if ledger is restarted");
-    assert_says(&master(&project, &format!("{sweep} --seeds 2"), 1), "seed 2: the test fails if ledger is down");
+    // The screening has a restart for each callee, and then an outage. The API exits at both faults of the ledger.
+    assert_says(&master(&project, &sweep, 1), "seed 2: the test fails if ledger is restarted");
+    assert_says(&master(&project, &format!("{sweep} --seeds 4"), 1), "seed 4: the test fails if ledger is down");
     let json = |arguments: &str| project.run_line(&format!("{arguments} --format json")).stdout;
     for shard in 1..=2 {
         project.write(format!("results/{shard}.json"), json(&format!("{sweep} --shard {shard}/2")));
