@@ -14,7 +14,8 @@
 //! 6. `nemesis` generates rapid faults that aim at messages. `episodes` generates lasting faults for programs.
 //!    `sweep` lists a fault of each kind for each call between programs.
 //! 7. `shrink` removes what a failing plan does not need.
-//! 8. `crash_points` lists and tests a power loss before each disk call. `failing_schedule` has the form in which users of the library get a [`ScheduleFailure`].
+//! 8. `crash_points` lists and tests a power loss before each disk call.
+//!    `failing_schedule` has the form in which users of the library get a [`ScheduleFailure`].
 //! 9. `search` runs many seeds and reports on them. `scope` is a bounded model checker.
 //!
 //! Deliberately missing: guidance by coverage for state machines. Schedules that continued earlier ones found bugs no sooner.

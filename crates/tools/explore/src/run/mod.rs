@@ -100,6 +100,7 @@ pub struct ScheduleOutcome {
     /// Whether a program ran in real time, so that the run may not repeat.
     pub uses_wall_clock: bool,
     /// Which faults the servers of a program support.
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only searches of programs read it"))]
     pub(crate) support: ServerSupport,
     /// Whether a supervised node reached the step limit. Its steps repeat, so a second run shows whether a busy machine
     /// was the cause.

@@ -4,6 +4,7 @@ use splitbrain_script::{Claim, PrintedPart, Target};
 
 /// What an expectation reads.
 #[derive(Clone, Copy)]
+#[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only sweeps of crash points read the nodes"))]
 pub enum ExaminedData<'c> {
     /// The response to its own command or operation, which may not reach a server.
     Response,
