@@ -152,9 +152,13 @@ impl SimulatedCluster {
     /// Describes an exit that the script has not asked for. It is a failure, unless a disk fault explains it.
     fn unexpected_exit(&mut self, name: NodeName, end: &ProgramEnd, log: Vec<String>) -> NodeExit {
         let how = end.how.clone();
-        if self.has_program_disk(name)
-            && let Some(cause) = self.explain_exit(name, NodeState::Running)
-        {
+        // A program that refuses its files does not report success.
+        let cause = match end.code {
+            _ if !self.has_program_disk(name) => None,
+            Some(0) => self.node(name).disk.exit_cause(NodeState::Running),
+            _ => self.explain_exit(name, NodeState::Running),
+        };
+        if let Some(cause) = cause {
             let stderr_line = log.last().cloned().unwrap_or_default();
             let disk_exit = DiskExit { cause, how: Some(how), stderr_line, received: None };
             return NodeExit { disk_exit: Some(disk_exit), ..NodeExit::of(name) };
