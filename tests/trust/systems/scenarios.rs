@@ -28,6 +28,9 @@ fn describe_naive_store(project: &Project, promise: &str, switches: &str) {
 fn the_built_in_servers_pass_what_init_writes() {
     for (promise, totals) in [("consensus", "92 passed, 12 skipped"), ("eventual", "20 passed")] {
         let project = project_with_suite(promise);
+        // The slow test with ten seeds has the whole search, which takes minutes in an unoptimized build.
+        let search = format!("scripts/{promise}/search.txt");
+        project.write(&search, project.read(&search).replace("search 48", "search 2"));
         assert_says(&master(&project, "test --deny-warnings --strict"), 0, totals);
         assert_says(&master(&project, "fmt --check scripts"), 0, "");
         let command = format!("run: master test --system my-store.txt scripts/{promise} --deny-warnings");
