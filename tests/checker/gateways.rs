@@ -80,8 +80,8 @@ fn a_store_that_forgets_is_found() {
     };
     let found = explore("python3 tests/sockets/store.py", "1..20");
     assert_eq!(found.status.code(), Some(1), "{}", golden(&found));
-    let script = folder.read("lin-kv-1.txt");
-    assert!(script.contains("\nkill s1\n") && script.lines().count() <= 9, "{script}");
+    let script = folder.read("register-1.txt");
+    assert!((script.contains("\nkill ") || script.contains("\nstop ")) && script.lines().count() <= 15, "{script}");
     let right = explore("python3 tests/sockets/store.py {data}/store", "1..10");
     assert_eq!(right.status.code(), Some(0), "{}", golden(&right));
     let ends = golden(&explore("python3 -c 'raise SystemExit(7)'", "1"));

@@ -104,9 +104,9 @@ fn the_tutorial_finds_two_bugs_and_fixes_them() {
     assert_prints(directory, Page::read(PAGE).block("console", "master store.txt"), 1);
     use_save(Page::read(PAGE).block("python", "os.fsync(file.fileno())$"));
     stdout_of(&run(directory, &["store.txt"], ""));
-    assert_prints(directory, Page::read(PAGE).block("console", "master crashes store.txt\n"), 1);
+    assert_prints(directory, Page::read(PAGE).block("console", "failed: 6"), 1);
     use_save(Page::read(PAGE).block("python", "os.rename"));
-    assert_prints(directory, Page::read(PAGE).block("console", "--torn"), 0);
+    assert_prints(directory, Page::read(PAGE).block("console", "crash points: 16"), 0);
 }
 
 #[needs(ptrace)]
