@@ -64,7 +64,7 @@ fn random_faults_are_injected_into_a_user_script() {
     assert!(golden(&empty).contains("add a line such as"), "{}", golden(&empty));
 }
 
-/// A store that keeps nothing on its disk loses an acknowledged write with the power, and one that keeps it does not.
+/// A store that keeps nothing on its disk loses an acknowledged write at a kill, and one that keeps it does not.
 #[needs(python3, namespaces, ptrace)]
 #[test]
 #[ignore = "slow"]
@@ -72,19 +72,20 @@ fn a_store_that_forgets_is_found() {
     let folder = Project::new();
     let out = folder.path().to_str().expect("UTF-8");
     let python = python_word();
-    let explore = |program: &str, seeds: &str| {
+    let explore = |program: &str, seeds: &str, faults: &str| {
         let program = &program.replacen("python3", &python, 1);
         let search =
             ["explore", "--run", program, "--gateway", "redis", "--servers", "1", "--seeds", seeds, "--out", out];
-        Run::start(&search, "").end()
+        Run::start(&[&search[..], &["--faults", faults]].concat(), "").end()
     };
-    let found = explore("python3 tests/sockets/store.py", "1..20");
+    let found = explore("python3 tests/sockets/store.py", "1..20", "all");
     assert_eq!(found.status.code(), Some(1), "{}", golden(&found));
     let script = folder.read("register-1.txt");
     assert!((script.contains("\nkill ") || script.contains("\nstop ")) && script.lines().count() <= 15, "{script}");
-    let right = explore("python3 tests/sockets/store.py {data}/store", "1..10");
+    // This store never syncs, so it does not survive a power loss.
+    let right = explore("python3 tests/sockets/store.py {data}/store", "1..10", "processes");
     assert_eq!(right.status.code(), Some(0), "{}", golden(&right));
-    let ends = golden(&explore("python3 -c 'raise SystemExit(7)'", "1"));
+    let ends = golden(&explore("python3 -c 'raise SystemExit(7)'", "1", "all"));
     let reason = "stderr:\nerror: the program failed to start: s1 exited unexpectedly: exit status 7\n";
     assert!(ends.starts_with("exit code: 2\n") && ends.contains(reason), "{ends}");
 }
