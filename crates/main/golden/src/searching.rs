@@ -137,7 +137,8 @@ fn search_sets(
 fn arguments(suite: &Suite, case: &Case, mark: &SearchMark, sets: &RangeInclusive<u64>) -> Vec<OsString> {
     let size = mark.schedules * u64::from(suite.search_factor.get());
     // The seed 0 has the schedules of the seed 1.
-    let (start, end) = (*sets.start().max(&1), *sets.end().max(&1));
+    let start = *sets.start().max(&1);
+    let end = *sets.end().max(&1);
     let first = (start - 1) % SETS * size + 1;
     let count = (end - start).min(SETS) + 1;
     let mut words: Vec<_> = case.set_options().chain(case.measured_options()).collect();

@@ -175,7 +175,7 @@ impl SimulatedNode {
             StartRecord { at: now, disk_error_line: self.disk.program.failed_by_line.or(earlier), is_refused: false };
     }
 
-    /// Returns the disk fault that may have made the program end by itself, and notes if that is a refusal to start.
+    /// Returns the disk fault that may have caused the exit of the program, and notes if that is a refusal to start.
     pub fn explain_exit(&mut self, state: NodeState, now: Time) -> Option<FaultSource> {
         let is_starting = self.disk.program.failed_by_line.is_none() && now <= self.start.at + START_TIME;
         match self.start.disk_error_line {

@@ -19,7 +19,7 @@ impl SimulatedCluster {
         self.nodes.get(name).is_some_and(|node| node.start.is_refused)
     }
 
-    /// Returns the disk fault that may have made a node end by itself.
+    /// Returns the disk fault that may have caused the exit of a node.
     pub(super) fn explain_exit(&mut self, name: NodeName, state: NodeState) -> Option<FaultSource> {
         let now = self.now;
         self.node(name).explain_exit(state, now)

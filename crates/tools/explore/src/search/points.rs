@@ -115,8 +115,10 @@ impl<'s> PointSweep<'s> {
         if plans.len() as u64 != seeds.count() {
             plans.clear();
         }
-        let indexes = |(index, plan): (usize, &SeedPlan)| (0..plan.points.len()).map(move |point| (index, point));
-        let points = plans.iter().enumerate().flat_map(indexes).collect();
+        let mut points = Vec::new();
+        for (index, plan) in plans.iter().enumerate() {
+            points.extend((0..plan.points.len()).map(|point| (index, point)));
+        }
         Ok(Self { search: crashes, plans, points, results, failed: Mutex::default() })
     }
 

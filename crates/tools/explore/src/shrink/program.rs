@@ -68,7 +68,8 @@ impl Counterexample {
         }
         // While the stalls are random, a plan without a fault gets new ones, which may meet the same race.
         let unfilled = schedule.plan_for_seed(self.seed);
-        let (found, runs) = (self.shrink_faults(schedule, &unfilled, budget / 2, run), unfilled.run_numbers());
+        let found = self.shrink_faults(schedule, &unfilled, budget / 2, run);
+        let runs = unfilled.run_numbers();
         let fails_with = |stalls: &[StallCommand]| fails(&found.plan.with_stalls(stalls, &runs));
         let Some(stalls) = fewest_stalls(stalls_of(&found.plan), &fails_with) else { return found };
         let stalls = without_incarnations(stalls, &fails_with);
