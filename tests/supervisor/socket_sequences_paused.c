@@ -123,6 +123,11 @@ static void *wait_and_drain(void *argument) {
     return NULL;
 }
 
+// These ports are below the ephemeral ones, which the peer's sockets take at random in a native run.
+static in_port_t udp_port_of(const struct File *file) {
+    return htons(PORT + (file - files));
+}
+
 static int open_file(const struct File *file) {
     if (file->kind == TIMER) {
         int timer = timerfd_create(CLOCK_MONOTONIC, 0);
@@ -136,6 +141,7 @@ static int open_file(const struct File *file) {
     // The connection only tells the peer the address.
     struct sockaddr_in own;
     getsockname(stream, &own, &(socklen_t){sizeof own});
+    own.sin_port = udp_port_of(file);
     int datagrams = socket(AF_INET, SOCK_DGRAM, 0);
     REQUIRE(bind(datagrams, &own, sizeof own) == 0);
     close(stream);
@@ -177,6 +183,7 @@ static void accept_files(void) {
         if (file->kind != UDP) continue;
         close(file->fd);
         file->fd = socket(AF_INET, SOCK_DGRAM, 0);
+        subject.sin_port = udp_port_of(file);
         REQUIRE(connect(file->fd, &subject, sizeof subject) == 0);
     }
 }
