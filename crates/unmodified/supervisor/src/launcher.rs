@@ -1,25 +1,20 @@
 //! The launcher: a child of the supervisor that asks to be traced, restricts itself, and executes a command.
-//!
-//! A supervisor forks its first launcher. Then it has a second thread, and so must spawn its own executable
-//! (`master node traced PROFILE -- COMMAND`), which is slower.
 
 use std::convert::Infallible;
 use std::os::fd::OwnedFd;
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::{env, fs, io};
 
 use nix::sys::ptrace;
 use nix::sys::signal::{SigSet, Signal, raise};
-use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout, setpgid};
+use nix::unistd::setpgid;
 use rustix::thread::CapabilitySet;
 use splitbrain_container::{
-    Executable, SERVER_CAPABILITIES, SMALL_ALLOCATOR, TURN_SECONDS, escape_variable, helper_command, keep_capabilities,
-    program_variable, unescape_variables,
+    Executable, SERVER_CAPABILITIES, SMALL_ALLOCATOR, TURN_SECONDS, keep_capabilities, program_variable,
+    unescape_variables,
 };
 use splitbrain_core::wire::assertion::ASSERTION_VARIABLES;
 use splitbrain_os::diagnostic_log;
-use splitbrain_sys::ForkResult;
 
 use crate::arch::set_inherited_traps;
 use crate::ids::Pid;
@@ -46,50 +41,25 @@ pub struct TracedCommand<'a> {
 }
 
 impl TracedCommand<'_> {
+    /// Returns the launcher, which stops before it executes the command.
     pub fn spawn(self) -> io::Result<Pid> {
-        let mut command = helper_command();
-        command.arg("traced").arg(serde_json::to_string(&self.profile)?).arg("--").args(self.argv);
-        command.envs(self.variables.iter().map(|(name, value)| (escape_variable(name), value)));
-        if let Some(directory) = &self.directory {
-            command.current_dir(directory);
-        }
-        let [stdin, stdout, stderr] = self.streams;
-        command.stdin(stdin).stdout(stdout).stderr(stderr).process_group(0);
-        Ok(Pid::from_raw(command.spawn()?.id().cast_signed()))
-    }
-
-    /// Fails unless this process has one thread.
-    pub fn fork(self) -> io::Result<Pid> {
-        if let Some(directory) = &self.directory {
+        let Self { profile, argv, variables, streams, directory } = self;
+        if let Some(directory) = &directory {
             // The child could not report that it cannot enter this.
             fs::metadata(directory.join("."))?;
         }
-        if let ForkResult::Parent { child } = splitbrain_sys::fork()? {
-            return Ok(child);
-        }
-        let Err(error) = self.exec();
-        eprintln!("{error}");
-        std::process::exit(1)
-    }
-
-    fn exec(&self) -> io::Result<Infallible> {
-        setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
-        let [stdin, stdout, stderr] = &self.streams;
-        dup2_stdin(stdin)?;
-        dup2_stdout(stdout)?;
-        dup2_stderr(stderr)?;
-        if let Some(directory) = &self.directory {
-            env::set_current_dir(directory)?;
-        }
-        exec_traced(self.profile, self.argv, self.variables)
+        splitbrain_sys::fork_to_exec(streams, || {
+            setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
+            if let Some(directory) = &directory {
+                env::set_current_dir(directory)?;
+            }
+            exec_traced(profile, argv, variables)
+        })
     }
 }
 
 /// Lets the parent trace this process, and executes `argv`. Returns only on failure.
-///
-/// # Errors
-/// The kernel refuses, or the program cannot be started.
-pub fn exec_traced(profile: Profile, argv: &[String], variables: &[Variable]) -> io::Result<Infallible> {
+fn exec_traced(profile: Profile, argv: &[String], variables: &[Variable]) -> io::Result<Infallible> {
     let executable = Executable { words: argv, is_foreign: profile.is_foreign };
     become_tracee(profile)?;
     Err(executable.exec(|command| {
@@ -115,7 +85,6 @@ fn become_tracee(profile: Profile) -> io::Result<()> {
     // The supervisor sets its ptrace options during this stop.
     raise(Signal::SIGSTOP)?;
     // Nothing of the shell that has started the master may reach the program.
-    splitbrain_sys::close_other_fds_on_exec()?;
     splitbrain_sys::reset_signal_actions();
     SigSet::empty().thread_set_mask()?;
     // The resident pages decide how `spin/` compares memory. This fails only on a kernel without huge pages.

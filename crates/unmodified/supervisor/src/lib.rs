@@ -136,7 +136,6 @@ mod wait;
 mod watchdog;
 
 pub use arch::probe_instruction_traps;
-pub use launcher::exec_traced;
 pub use lockstep::supervise;
 pub use probes::{probe_breakpoints, probe_ptrace};
-pub use syscalls::{Profile as SyscallProfile, syscall_names};
+pub use syscalls::syscall_names;

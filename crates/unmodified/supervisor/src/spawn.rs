@@ -109,7 +109,7 @@ impl Supervisor {
             stalls: None,
             watchdog: Arc::default(),
             step_limit_ms,
-            has_launched: false,
+            has_watchdog: false,
             tracee_mode: TraceeMode::set()?,
             end: None,
             host_refusal: Cell::new(None),
@@ -230,14 +230,12 @@ impl Supervisor {
     }
 
     fn launch(&mut self, command: TracedCommand<'_>) -> io::Result<Pid> {
-        if self.has_launched {
-            return self.tracee_mode.suspended(|| command.spawn());
+        if !self.has_watchdog {
+            self.has_watchdog = true;
+            // The watchdog's thread, which reads the clock often, must not inherit the trap.
+            self.tracee_mode.suspended(|| self.watchdog.start(self.step_limit_ms))?;
         }
-        let pid = self.tracee_mode.suspended(|| command.fork())?;
-        self.has_launched = true;
-        // The watchdog's thread, which reads the clock often, must not inherit the trap.
-        self.tracee_mode.suspended(|| self.watchdog.start(self.step_limit_ms));
-        Ok(pid)
+        self.tracee_mode.suspended(|| command.spawn())
     }
 
     /// Searches `PATH`, as `execvp` does in `directory`.

@@ -115,8 +115,8 @@ pub struct Supervisor {
     pub stalls: Option<Stalls>,
     pub watchdog: Arc<Watchdog>,
     pub step_limit_ms: u64,
-    /// Whether a process has been started, and after it the watchdog's thread.
-    pub has_launched: bool,
+    /// Whether the watchdog's thread runs. It starts with the first process.
+    pub has_watchdog: bool,
     pub tracee_mode: TraceeMode,
     /// Why the node cannot continue. The supervisor exits after this step.
     pub end: Option<ExitReason>,

@@ -8,9 +8,9 @@
 //!
 //! The thread also bounds how long `master_pipe.rs` holds lines back.
 
+use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
@@ -18,7 +18,7 @@ use splitbrain_container::TURN_SECONDS;
 use splitbrain_core::base::log_target::SCHEDULER;
 use splitbrain_core::base::parse_decimal;
 use splitbrain_core::base::thread_status::ThreadStatus;
-use splitbrain_sys::{ptrace, user_cpu_time};
+use splitbrain_sys::{ptrace, spawn_periodic, user_cpu_time};
 
 use crate::ids::{Pid, Tid};
 use crate::master_pipe;
@@ -61,6 +61,8 @@ struct Watched {
     running: Option<(Pid, Tid)>,
     /// How often a tracee has been resumed, not counting the stops of `spin/`.
     resumes: u64,
+    /// That number at the last poll.
+    polled_resumes: u64,
     /// Set only while the supervisor waits for the tracee, and cleared by an interrupt.
     trigger: Option<Trigger>,
     /// While this is set, any trigger is due.
@@ -88,12 +90,16 @@ struct LongRun {
 
 impl Watchdog {
     /// Starts the thread. A tracee may run for `limit_ms` of real time without a ptrace stop.
-    pub fn start(self: &Arc<Self>, limit_ms: u64) {
+    pub fn start(self: &Arc<Self>, limit_ms: u64) -> io::Result<()> {
         let shared = Arc::clone(self);
-        thread::spawn(move || shared.monitor(Duration::from_millis(limit_ms)));
-        if let Some(interval) = self.lock().stress_interval {
-            self.start_stress(interval);
-        }
+        let limit = Duration::from_millis(limit_ms);
+        let cpu_limit_ms = cpu_limit_ms();
+        spawn_periodic(FIRST_POLL_INTERVAL, move |interval| {
+            master_pipe::flush();
+            shared.lock().poll(interval, limit, cpu_limit_ms)
+        })?;
+        let stress_interval = self.lock().stress_interval;
+        stress_interval.map_or(Ok(()), |interval| self.start_stress(interval))
     }
 
     /// Must be called before [`Self::start`].
@@ -106,21 +112,19 @@ impl Watchdog {
     }
 
     /// Starts a thread that interrupts without a reason, at points where only a slow or busy host would.
-    fn start_stress(self: &Arc<Self>, interval: Duration) {
+    fn start_stress(self: &Arc<Self>, interval: Duration) -> io::Result<()> {
         let shared = Arc::clone(self);
-        thread::spawn(move || {
-            loop {
-                thread::sleep(interval);
-                let mut watched = shared.lock();
-                if let Some((pid, tid)) = watched.running
-                    && !watched.is_paused
-                    && watched.trigger.take().is_some()
-                {
-                    log::debug!(target: SCHEDULER, "host tid {tid} is interrupted, as a stress test");
-                    watched.has_interrupted = ptrace::stop_thread(pid, tid.as_pid()).is_ok();
-                }
+        spawn_periodic(interval, move |interval| {
+            let mut watched = shared.lock();
+            if let Some((pid, tid)) = watched.running
+                && !watched.is_paused
+                && watched.trigger.take().is_some()
+            {
+                log::debug!(target: SCHEDULER, "host tid {tid} is interrupted, as a stress test");
+                watched.has_interrupted = ptrace::stop_thread(pid, tid.as_pid()).is_ok();
             }
-        });
+            interval
+        })
     }
 
     pub fn on_resume(&self, pid: Pid, tid: Tid) {
@@ -176,32 +180,25 @@ impl Watchdog {
     fn lock(&self) -> MutexGuard<'_, Watched> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-
-    fn monitor(&self, limit: Duration) {
-        let mut last_resumes = 0;
-        let mut interval = FIRST_POLL_INTERVAL;
-        let cpu_limit_ms = cpu_limit_ms();
-        loop {
-            thread::sleep(interval);
-            master_pipe::flush();
-            let mut watched = self.lock();
-            let has_resumed = watched.resumes != last_resumes;
-            last_resumes = watched.resumes;
-            match watched.running {
-                Some(_) if watched.is_paused && !has_resumed => {}
-                Some((pid, tid)) if !has_resumed => watched.check(pid, tid, limit, cpu_limit_ms),
-                _ => watched.long_run = None,
-            }
-            interval = match watched.running {
-                None => MAX_POLL_INTERVAL.min(interval * 2),
-                Some(_) if watched.has_ever_stopped_tracee => POLL_INTERVAL,
-                Some(_) => FIRST_POLL_INTERVAL,
-            };
-        }
-    }
 }
 
 impl Watched {
+    /// Checks the running tracee after an interval, and returns the next interval.
+    fn poll(&mut self, interval: Duration, limit: Duration, cpu_limit_ms: Option<u64>) -> Duration {
+        let has_resumed = self.resumes != self.polled_resumes;
+        self.polled_resumes = self.resumes;
+        match self.running {
+            Some(_) if self.is_paused && !has_resumed => {}
+            Some((pid, tid)) if !has_resumed => self.check(pid, tid, limit, cpu_limit_ms),
+            _ => self.long_run = None,
+        }
+        match self.running {
+            None => MAX_POLL_INTERVAL.min(interval * 2),
+            Some(_) if self.has_ever_stopped_tracee => POLL_INTERVAL,
+            Some(_) => FIRST_POLL_INTERVAL,
+        }
+    }
+
     /// Stops a tracee that has run since the last poll, if there is a reason.
     fn check(&mut self, pid: Pid, tid: Tid, limit: Duration, cpu_limit_ms: Option<u64>) {
         let user_time = user_time_of(pid);

@@ -1,25 +1,100 @@
-//! `fork` for a process with one thread.
+//! `fork` for a process whose other threads, if it has any, are known to be idle.
 
-use std::{fs, io};
+use std::convert::Infallible;
+use std::os::fd::{OwnedFd, RawFd};
+use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::Duration;
+use std::{fs, io, process, thread};
 
+use nix::libc;
 use nix::sched::{CloneFlags, unshare};
-use nix::unistd::ForkResult;
+use nix::unistd::{ForkResult, Pid, dup2_stderr, dup2_stdin, dup2_stdout};
 
-/// Forks this process, after checking that it has one thread. The child may then run any code.
+/// The number of periodic threads. Each holds the lock unless it sleeps or waits for the lock.
+static PERIODIC_THREADS: Mutex<u32> = Mutex::new(0);
+
+/// Forks this process, after checking that all its other threads are [periodic](spawn_periodic). The child may then run
+/// any code.
 ///
 /// # Errors
-/// The process has several threads, their number cannot be determined, or the kernel refuses.
+/// The process has other threads, their number cannot be determined, or the kernel refuses.
 pub fn fork() -> io::Result<ForkResult> {
-    expect_one_thread(fs::read("/proc/self/status"))?;
+    let mut periodic_threads = lock_periodic_threads();
+    expect_one_thread(fs::read("/proc/self/status"), *periodic_threads)?;
     // SAFETY: `fork` copies only the calling thread, so the child must not use locks or data that another thread was
-    // changing. There is no other thread, and only this one could have started one since the check.
-    Ok(unsafe { nix::unistd::fork() }?)
+    // changing. The others are periodic, and the lock keeps them idle. Only this one could have started a thread since
+    // the check.
+    let forked = unsafe { nix::unistd::fork() }?;
+    if forked.is_child() {
+        *periodic_threads = 0;
+    }
+    Ok(forked)
 }
 
-/// Fails unless this process has one thread. `status` is the content of `/proc/self/status`.
-fn expect_one_thread(status: io::Result<Vec<u8>>) -> io::Result<()> {
+/// Forks a child that has only these standard streams, and calls `exec` in it. That must not use any fd of this process.
+/// If it fails, the child prints the error and exits.
+///
+/// # Errors
+/// As for [`fork`].
+pub fn fork_to_exec(streams: [OwnedFd; 3], exec: impl FnOnce() -> io::Result<Infallible>) -> io::Result<Pid> {
+    if let ForkResult::Parent { child } = fork()? {
+        return Ok(child);
+    }
+    let Err(error) = keep_only_streams(&streams).and_then(|()| exec());
+    eprintln!("{error}");
+    process::exit(1)
+}
+
+/// The fds are closed at once, because a duplicate would keep a pipe or a socket open while the child waits to run.
+fn keep_only_streams([stdin, stdout, stderr]: &[OwnedFd; 3]) -> io::Result<()> {
+    dup2_stdin(stdin)?;
+    dup2_stdout(stdout)?;
+    dup2_stderr(stderr)?;
+    let mut fds = Vec::new();
+    for entry in fs::read_dir("/proc/self/fd")? {
+        fds.extend(entry?.file_name().to_str().and_then(|name| name.parse::<RawFd>().ok()));
+    }
+    for fd in fds.into_iter().filter(|fd| *fd > libc::STDERR_FILENO) {
+        // SAFETY: The child never returns to the owners of the fds. The call fails only for that of the listing.
+        unsafe { libc::close(fd) };
+    }
+    Ok(())
+}
+
+/// Starts a thread that does not prevent a [`fork`]. It sleeps for an interval, and then calls `tick` with it, which
+/// returns the next one.
+///
+/// # Errors
+/// The kernel refuses a thread.
+pub fn spawn_periodic(
+    mut interval: Duration,
+    mut tick: impl FnMut(Duration) -> Duration + Send + 'static,
+) -> io::Result<()> {
+    let (started, start) = mpsc::channel::<Infallible>();
+    thread::Builder::new().spawn(move || {
+        let mut periodic_threads = lock_periodic_threads();
+        *periodic_threads += 1;
+        drop(started);
+        drop(periodic_threads);
+        loop {
+            thread::sleep(interval);
+            let _prevents_fork = lock_periodic_threads();
+            interval = tick(interval);
+        }
+    })?;
+    // The channel closes once the thread is counted.
+    let Err(mpsc::RecvError) = start.recv();
+    Ok(())
+}
+
+fn lock_periodic_threads() -> MutexGuard<'static, u32> {
+    PERIODIC_THREADS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Fails unless this process has one thread besides the periodic ones. `status` is the content of `/proc/self/status`.
+fn expect_one_thread(status: io::Result<Vec<u8>>, periodic_threads: u32) -> io::Result<()> {
     let problem = match status.ok().as_deref().and_then(thread_count) {
-        Some(1) => return Ok(()),
+        Some(threads) if threads == 1 + periodic_threads => return Ok(()),
         Some(threads) => format!("it has {threads} threads, and must have one"),
         // This `unshare` has no effect with one thread, and fails with several. It is the second choice because the
         // seccomp filters of containers often reject the syscall.
@@ -39,10 +114,7 @@ fn thread_count(status: &[u8]) -> Option<u32> {
 #[cfg(test)]
 mod tests {
     use std::panic::catch_unwind;
-    use std::sync::mpsc;
-    use std::thread;
 
-    use nix::libc;
     use nix::sys::wait::{WaitStatus, waitpid};
     use test_needs::needs;
 
@@ -77,12 +149,27 @@ mod tests {
     }
 
     fn without_proc() -> io::Result<()> {
-        expect_one_thread(Err(io::ErrorKind::NotFound.into()))
+        expect_one_thread(Err(io::ErrorKind::NotFound.into()), 0)
     }
 
     #[test]
     fn a_process_with_one_thread_forks() {
         assert_eq!(with_one_thread(|| exit_code_of(fork().unwrap(), || 7) + 1), 8);
+    }
+
+    #[test]
+    fn a_periodic_thread_holds_no_lock_in_the_child() {
+        static SHARED: Mutex<()> = Mutex::new(());
+        let body = || {
+            let tick = |interval| {
+                let _held = SHARED.lock();
+                thread::sleep(interval * 10);
+                interval
+            };
+            spawn_periodic(Duration::from_micros(100), tick).unwrap();
+            (0..20).map(|_| exit_code_of(fork().unwrap(), || i32::from(SHARED.try_lock().is_err()))).sum()
+        };
+        assert_eq!(with_one_thread(body), 0);
     }
 
     #[test]

@@ -13,11 +13,11 @@ pub mod syscall_hook;
 mod syscall_listener;
 
 pub use cpu_clocks::{thread_cpu_time, user_cpu_time};
-pub use fork::fork;
+pub use fork::{fork, fork_to_exec, spawn_periodic};
 pub use input_signal::unblock_stdin_on;
 pub use memory_map::can_set_memory_map;
 pub use nix::unistd::ForkResult;
 pub use read_only::make_mounts_read_only;
-pub use reset::{close_other_fds_on_exec, reset_signal_action, reset_signal_actions};
+pub use reset::{reset_signal_action, reset_signal_actions};
 pub use shared_memory::SharedMemory;
 pub use syscall_listener::{StoppedSyscall, SyscallListener, SyscallReply};

@@ -20,7 +20,6 @@ use splitbrain_os::rooted_path::resolve_in;
 use splitbrain_os::tree_copy::{EntryChoice, copy_contents, copy_tree, unchanged};
 
 use crate::linux::host_errors::{refusal, while_trying};
-use crate::linux::host_loader::keep_host_loader;
 use crate::linux::mounts::{attach, change_root, copy_mount, fd_path, mount_devices, mount_in_memory};
 use crate::node_namespaces::ImageMounts;
 use crate::private_folders::FOLDER_OF_NODES;
@@ -32,7 +31,6 @@ const NETWORK_FILES: [&str; 4] = ["hostname", "hosts", "mtab", "resolv.conf"];
 
 /// Changes the root of this mount namespace. `kept` is the root of the node's last start. Returns the new root.
 pub(super) fn enter_image(image: &ImageMounts, kept: Option<OwnedFd>, nodes: &Path) -> io::Result<OwnedFd> {
-    keep_host_loader()?;
     // This comes first, because the new mounts are below that directory.
     let nodes = copy_mount(nodes, OpenTreeFlags::AT_RECURSIVE)?;
     let root = create_directory(&image.scratch, "root")?;

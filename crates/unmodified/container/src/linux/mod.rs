@@ -9,7 +9,7 @@
 //!   `attribute_limits.rs` stand in without namespaces.
 //! - `wipe_monitor.rs` watches what a wiped node uses. `syscall_service.rs` passes it the syscalls that
 //!   `stopped_syscalls.rs` stops. `old_files.rs` decides which files are older than the wipe.
-//! - `image_root.rs` makes an image the root directory of a node, and `host_loader.rs` starts `master` from within that.
+//! - `image_root.rs` makes an image the root directory of a node.
 //! - `bpf.rs` has the parts of filters.
 //! - `sandbox` runs an untrusted program, for `master grade`.
 
@@ -19,7 +19,6 @@ mod capabilities;
 mod executable;
 mod guard;
 mod host_errors;
-mod host_loader;
 mod image_root;
 mod ipc_keys;
 mod mounts;
@@ -39,7 +38,6 @@ pub use capabilities::{SERVER_CAPABILITIES, keep_capabilities};
 pub use executable::{Executable, is_foreign_program, program_paths};
 pub use guard::isolating_guard;
 pub use host_errors::{is_refusal, refusal};
-pub use host_loader::helper_command;
 pub use ipc_keys::HostIpcKey;
 pub use namespaces::{WENT_INTO_BACKGROUND, run_first_process, run_in_namespaces};
 pub use probes::{probe_fixed_addresses, probe_mounts, probe_network_device, probe_sandbox};

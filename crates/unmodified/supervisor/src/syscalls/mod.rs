@@ -34,7 +34,6 @@ mod write;
 use std::sync::LazyLock;
 
 use rustix::io::Errno;
-use serde::{Deserialize, Serialize};
 
 use crate::action::{Handled, SyscallAction};
 use crate::arch::has_syscall;
@@ -91,7 +90,7 @@ pub struct Test {
 }
 
 /// What the start of a program and its filter may depend on.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy)]
 pub struct Profile {
     /// Whether the program is written in Go.
     pub is_go: bool,
@@ -124,7 +123,7 @@ pub struct Profile {
 }
 
 /// The syscalls that stop only for a simulated disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DiskStops {
     /// The node has no such disk.
     None,

@@ -36,8 +36,6 @@ pub fn run(role: &str, parent: i32, mut words: Words) -> io::Result<ExitCode> {
             follow()?;
             return Ok(probe(*feature));
         }
-        #[cfg(has_supervisor)]
-        "traced" => match supervisor::exec_traced(json(&mut words)?, &words.command()?, &[])? {},
         "within" => {
             let first = read(&words.next()?)?;
             let directory = words.next()?;
