@@ -9,8 +9,7 @@ use std::os::unix::fs::FileExt as _;
 use rustix::fs::{SeekFrom, seek};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-
-pub const PAGE_BYTES: u64 = 4_096;
+pub use splitbrain_core::wire::program_disk::PAGE_BYTES;
 /// How much is read with one syscall.
 const READ_BYTES: u64 = 64 * PAGE_BYTES;
 const ZEROS: [u8; PAGE_BYTES as usize] = [0; PAGE_BYTES as usize];

@@ -139,6 +139,9 @@ pub enum DiskOrder {
     EndSetup,
 }
 
+/// The unit in which a simulated disk writes its cache back.
+pub const PAGE_BYTES: u64 = 4_096;
+
 /// A disk call, or a read that a fault has made fail.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskCall {
@@ -162,6 +165,17 @@ pub struct DiskCall {
     /// The fault that has hit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<CallFault>,
+}
+
+impl DiskCall {
+    /// Returns whether it writes to several pages. A crash can tear no other append.
+    #[must_use]
+    pub fn spans_pages(&self) -> bool {
+        let (DiskOperation::Write, Some(offset), Some(bytes)) = (self.operation, self.offset, self.bytes) else {
+            return false;
+        };
+        offset % PAGE_BYTES + bytes > PAGE_BYTES
+    }
 }
 
 /// What a disk call does.

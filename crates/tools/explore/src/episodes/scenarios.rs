@@ -4,10 +4,13 @@
 //! scenario fixes such an order, and leaves the servers, the kinds of faults and the times to the seed.
 
 use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::fault::DiskFault;
 
+use crate::action::{SelectedNodes, ServerAction};
 use crate::episodes::deck::FaultDeck;
 use crate::faults::definition::Effect;
-use crate::faults::kinds::{CLOCKS, DISKS, NETWORK, PACKETS};
+use crate::faults::kinds::{CLOCKS, DISKS, NETWORK, PACKETS, POWER};
+use crate::faults::load::BATCH_REQUESTS;
 use crate::faults::stage::{Halt, Stage};
 use crate::faults::{clocks, disks, leaders, network, power, restarts};
 use crate::run::traffic::Cue;
@@ -18,6 +21,10 @@ const MAX_STRIKES: usize = 5;
 const MAX_OUTAGE: Span = Span::seconds(100);
 /// The requests in one failover time that overflow small queues and pools.
 const BACKLOG_REQUESTS: u64 = 200;
+/// The most requests that are sent to fill a page of a log.
+const MAX_TEARING_REQUESTS: u64 = 500;
+/// The most crashes that aim at such writes. About one in three tears its write.
+const MAX_TEARS: usize = 4;
 
 /// The outline of an episode.
 pub struct Scenario {
@@ -55,6 +62,11 @@ pub static SCENARIOS: &[Scenario] = &[
         name: "bursts of writes",
         play: |episode| episode.force_compaction(),
         weight: |stage| if stage.compacts { 12 } else { 3 * u64::from(stage.load.is_some()) },
+    },
+    Scenario {
+        name: "torn writes",
+        play: |episode| episode.tear_writes(),
+        weight: |stage| if stage.load.is_some() && stage.kinds.contains(&POWER) { 7 } else { 0 },
     },
     Scenario {
         name: "restarts after disk errors",
@@ -287,6 +299,27 @@ impl Episode<'_, '_> {
         }
         self.take_away(leader)?;
         self.serve_under_faults()
+    }
+
+    /// Lets the power fail during writes that span two pages. Finds recoveries that reject or accept a partial record,
+    /// or that append behind it.
+    fn tear_writes(&mut self) -> Result<(), Halt> {
+        let leader = self.leader()?;
+        let stage = &mut *self.stage;
+        stage.address(&[leader]);
+        power::slow_down_syncs(stage, SelectedNodes::All)?;
+        let mut requests = MAX_TEARING_REQUESTS;
+        for _ in 0..MAX_TEARS {
+            let Some(server) = stage.await_tearable_write(requests)? else { break };
+            stage.perform(ServerAction::Disk(server.into(), DiskFault::Torn))?;
+            stage.inject(ServerAction::Crash(server.into()))?;
+            stage.restart(vec![server])?;
+            // The replicas are about to make the same write, and so is a server that has lost it.
+            requests = BATCH_REQUESTS;
+        }
+        stage.heal_all()?;
+        self.serve_under_faults()?;
+        restarts::restart_cluster(self.stage)
     }
 
     /// Makes the servers serve from what they have stored during a disk error.

@@ -40,6 +40,9 @@ pub struct ActivityNotes {
     activity: u64,
     rare_disk_calls: u64,
     last_rare_caller: Option<NodeName>,
+    /// The writes that a crash could have torn, and the server that has made the last.
+    tearable_writes: u64,
+    last_tearable_writer: Option<NodeName>,
     /// The instants with a rare template, and the last of them.
     rare_events: u64,
     last_rare_at: Option<Time>,
@@ -108,6 +111,14 @@ impl ActivityObserver {
         self.0.borrow().last_rare_caller
     }
 
+    pub fn tearable_writes(&self) -> u64 {
+        self.0.borrow().tearable_writes
+    }
+
+    pub fn last_tearable_writer(&self) -> Option<NodeName> {
+        self.0.borrow().last_tearable_writer
+    }
+
     /// Returns at how many instants a server has done something for the first time.
     pub fn new_events(&self) -> usize {
         self.0.borrow().new_events.len()
@@ -171,6 +182,11 @@ impl ActivityNotes {
         self.note(frequency, server, at);
         self.activity += 1;
         *self.disk_calls_of.entry(server).or_default() += 1;
+        // A rare write is a part of a compaction, which has a scenario of its own.
+        if frequency == Frequency::Common && call.spans_pages() {
+            self.tearable_writes += 1;
+            self.last_tearable_writer = Some(server);
+        }
         if frequency != Frequency::Common {
             self.rare_disk_calls += 1;
             self.last_rare_caller = Some(server);

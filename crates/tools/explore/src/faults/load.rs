@@ -9,11 +9,14 @@ use splitbrain_checker::history::Call;
 use splitbrain_core::base::{NodeName, Span};
 
 use crate::action::{Action, LoadSetting};
+use crate::faults::activity::ActivityObserver;
 use crate::faults::stage::{Halt, SLOW_SYNC, Stage, two_digits};
 use crate::run::traffic::Cue;
 
 /// The most requests that are sent to make servers compact their files.
 pub const MAX_COMPACTION_REQUESTS: u64 = 1_000;
+/// After each so many requests of a long burst, some write must have succeeded.
+pub const BATCH_REQUESTS: u64 = 50;
 /// The requests in one failover time while nothing is awaited.
 const IDLE_REQUESTS: u64 = 3;
 /// The requests that each server gets in one failover time while its service is awaited. Half of them are writes.
@@ -142,20 +145,32 @@ impl Stage<'_> {
             self.burst(requests)?;
             return Ok(None);
         }
+        let has_begun = self.send_until_more(MAX_COMPACTION_REQUESTS, ActivityObserver::rare_disk_calls)?;
+        Ok(if has_begun { self.observer.last_rare_caller() } else { None })
+    }
+
+    /// Sends at most so many requests until a server makes a write that a crash can tear, and returns that server.
+    pub fn await_tearable_write(&mut self, requests: u64) -> Result<Option<NodeName>, Halt> {
+        let has_written = self.send_until_more(requests, ActivityObserver::tearable_writes)?;
+        Ok(if has_written { self.observer.last_tearable_writer() } else { None })
+    }
+
+    /// Sends at most so many requests until a count grows, and returns whether it has. Ends early if no write succeeds.
+    fn send_until_more(&mut self, requests: u64, count: fn(&ActivityObserver) -> u64) -> Result<bool, Halt> {
         let observer = self.observer.clone();
-        let before = observer.rare_disk_calls();
-        for _ in 0..MAX_COMPACTION_REQUESTS / 50 {
+        let before = count(&observer);
+        for _ in 0..requests / BATCH_REQUESTS {
             let first = self.sent_requests();
             self.set_rate(u64::MAX)?;
-            self.wait_until(self.time_for(50), &mut |_| observer.rare_disk_calls() > before)?;
-            if observer.rare_disk_calls() > before {
-                return Ok(observer.last_rare_caller());
+            self.wait_until(self.time_for(BATCH_REQUESTS), &mut |_| count(&observer) > before)?;
+            if count(&observer) > before {
+                return Ok(true);
             }
             if !self.has_written(first) {
                 break;
             }
         }
-        Ok(None)
+        Ok(false)
     }
 
     /// Waits until a server that has returned stores data from a peer, and then for a few more of its disk calls.
