@@ -48,6 +48,28 @@ fn after_a_disk_error_only_lost_data_is_a_failure() {
     }
 }
 
+#[needs(ptrace)]
+#[test]
+fn a_check_after_a_refusal_to_start_counts_unless_it_needs_that_server() {
+    let explore = |check: &str, seed: u64| {
+        let script =
+            format!("run \"sh server.sh {{id}} {{data}}\" network=ip\ncluster servers=2\nnemesis for 5s\n{check}\n");
+        let project = Project::with_files(&[("server.sh", include_str!("refusing.sh")), ("s.txt", &script)]);
+        let seeds = format!("--seeds={seed}");
+        let options = ["explore", "s.txt", &seeds, "--faults=disks", "--shrink-limit=0", "--format=json"];
+        let output = project.master(&options).output().unwrap();
+        (output.status.code(), serde_json::from_slice::<Value>(&output.stdout).unwrap())
+    };
+    let needs_s1 = |seed| (seed, explore("exec s1 \"test ! -e /tmp/had-error\"", seed));
+    let (seed, (code, report)) =
+        (1..=20).map(needs_s1).find(|(_, (_, report))| report["tried"]["refused_starts"] == 1).unwrap();
+    assert_eq!(code, Some(0), "{report}");
+    assert_eq!(report["gaps"][0]["code"], "check-after-refusal", "{report}");
+
+    let (code, report) = explore("exec s2 \"test -s {data}/kept\"", seed);
+    assert_eq!(code, Some(1), "{report}");
+}
+
 #[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]

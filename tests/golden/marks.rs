@@ -7,6 +7,7 @@ use crate::support::project::Project;
 
 const PASSES: &str = "cluster servers=3 clients=1 protocol=raft\nmust put c1 x 1\nexpect get c1 x == 1\n";
 const UNMET: &str = "cluster servers=3 clients=1 protocol=raft\nmust put c1 x 1\nexpect get c1 x == 2\n";
+const UNSERVED: &str = "cluster servers=3 clients=1 protocol=raft\nkill s2,s3\nmust put c1 x 1\n";
 /// Gossip serves a stale read.
 const STALE: &str = "cluster servers=2 clients=2\ncut s1 s2\nmust put c1 x 1\nget c2 x\nverify linearizable\n";
 
@@ -29,17 +30,29 @@ fn assert_prints(marks: &[&str], script: &str, options: &[&str], code: i32, text
 #[test]
 fn an_optional_scenario_fails_only_if_it_is_required() {
     assert_prints(&["optional"], PASSES, &[], 0, "1 passed");
-    assert_prints(&["optional"], UNMET, &[], 0, "1 script: 1 not offered");
-    assert_prints(&["optional"], UNMET, &["--require", "other"], 2, "--require other: no selected optional scenario");
+    assert_prints(&["optional"], UNSERVED, &[], 0, "1 script: 1 not offered");
+    assert_prints(
+        &["optional"],
+        UNSERVED,
+        &["--require", "other"],
+        2,
+        "--require other: no selected optional scenario",
+    );
     assert_prints(
         &["optional", "skip not yet"],
-        UNMET,
+        UNSERVED,
         &["--require", "a.txt"],
         5,
         "--require selects scripts/a.txt, but it was",
     );
-    assert_prints(&["optional"], UNMET, &["--require", "a.txt"], 1, "1 failed");
-    assert_prints(&["optional"], UNMET, &["--format", "json"], 0, r#""status":"not-offered""#);
+    assert_prints(&["optional"], UNSERVED, &["--require", "a.txt"], 1, "1 failed");
+    assert_prints(&["optional"], UNSERVED, &["--format", "json"], 0, r#""status":"not-offered""#);
+}
+
+#[test]
+fn an_unmet_expectation_fails_an_optional_scenario_unless_that_allows_it() {
+    assert_prints(&["optional"], UNMET, &[], 1, "1 failed");
+    assert_prints(&["optional unexpected"], UNMET, &[], 0, "1 not offered");
 }
 
 #[test]

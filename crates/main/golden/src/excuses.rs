@@ -1,7 +1,7 @@
 //! Decides whether a failure is one that the script's comments allow: not offered, or known.
 //!
-//! An optional scenario allows a lack of service and an unmet expectation. It allows wrong or lost data, and any other
-//! violation, only if it names the code of that failure.
+//! An optional scenario allows a lack of service. It allows any other failure only if it names its code, because even an
+//! unmet expectation may show lost data.
 
 use std::slice;
 
@@ -75,10 +75,8 @@ pub(super) fn check_required(suite: &Suite, cases: &[Case]) -> Result<(), ToolEr
 
 /// Returns whether a run has failed, but only in ways that a correct store may.
 fn only_lacks(run: &ScriptOutcome, allowed: &[Code]) -> bool {
-    // A command does not tell lost data from a lack of service, and the usual one examines data.
-    let commands = run.failures.iter().filter(|failure| failure.finding.code == Code::ExecFailed);
-    let mut violations = run.violations().chain(commands);
-    run.stop.is_none() && !run.failures.is_empty() && violations.all(|failure| allowed.contains(&failure.finding.code))
+    let is_allowed = |code: Code| code.is_lack_of_service() || allowed.contains(&code);
+    run.stop.is_none() && !run.failures.is_empty() && run.failures.iter().all(|it| is_allowed(it.finding.code))
 }
 
 fn excuse(outcome: &mut CaseOutcome, status: CaseStatus, reason: String) {

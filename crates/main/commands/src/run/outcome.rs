@@ -65,8 +65,9 @@ pub struct ScriptOutcome {
     pub tested_services: BTreeSet<NodeName>,
     /// Whether a command has needed the leader of servers that report no role.
     pub lacks_roles: bool,
-    /// Whether a server has refused to start on the files that a disk error has left.
-    pub has_refused_start: bool,
+    /// The servers that have refused to start on the files that a disk error has left.
+    #[serde(skip)]
+    pub refusing_servers: Vec<NodeName>,
     /// The time for a failover that `checkup` has found necessary, if the script allows less.
     pub needed_failover: Option<Span>,
     /// Whether the run has used real time, from its beginning or later.
@@ -91,11 +92,6 @@ impl ScriptOutcome {
         self.failures.iter().map(|failure| &failure.finding).chain(&self.gaps).chain(&self.notes)
     }
 
-    /// Returns the failures that a lack of service cannot explain, such as a lost write or a stale read.
-    pub fn violations(&self) -> impl Iterator<Item = &ScriptFailure> {
-        self.failures.iter().filter(|failure| !failure.finding.code.may_follow_from_outage())
-    }
-
     /// Returns the verdict under a policy of the user.
     #[must_use]
     pub fn verdict_under(&self, policy: VerdictPolicy) -> Verdict {
@@ -115,9 +111,10 @@ impl Runner {
         let stopped = result.as_ref().err().map(|error| self.explain(error));
         let is_stopped = matches!(result, Err(RunError::Limit(_) | RunError::Node(_) | RunError::Interrupted));
         let cluster = self.cluster();
-        let has_refused_start = cluster.node_names().into_iter().any(|node| cluster.has_refused_start(node));
+        let refusing_servers: Vec<_> =
+            cluster.node_names().into_iter().filter(|node| cluster.has_refused_start(*node)).collect();
         // A search passes over a refusal to start, which must not hide the wrong responses before it.
-        if is_stopped || has_refused_start {
+        if is_stopped || !refusing_servers.is_empty() {
             let _ = self.judge_history_so_far();
         }
         let _ = self.experiment.report_last_gaps();
@@ -149,7 +146,7 @@ impl Runner {
             server_messages: self.cluster().server_messages(),
             tested_services: self.tested_services(),
             lacks_roles: self.experiment.roles().election_wait.lacks_roles,
-            has_refused_start,
+            refusing_servers,
             needed_failover: self.experiment.judge().needed_failover(),
             is_debuggable: self.is_debuggable(result.as_ref().err()),
             uses_real_time: self.cluster().goes_by_wall_clock(),

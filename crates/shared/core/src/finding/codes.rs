@@ -83,11 +83,10 @@ impl Code {
         self.info().name
     }
 
-    /// Returns whether servers that merely do not serve can cause this failure. A check of their promise reports wrong
-    /// data with another code.
+    /// Returns whether this failure shows only that servers do not serve.
     #[doc(hidden)]
     #[must_use]
-    pub const fn may_follow_from_outage(self) -> bool {
+    pub const fn is_lack_of_service(self) -> bool {
         let is_of_start = matches!(self, Self::NotReady | Self::InitUnanswered | Self::StartUnanswered);
         let is_of_service = matches!(
             self,
@@ -95,7 +94,6 @@ impl Code {
                 | Self::Unhealthy
                 | Self::Available
                 | Self::Progress
-                | Self::NotConverged
                 | Self::DumpFailed
                 | Self::NoFinalResponse
                 | Self::NoServerAvailable
@@ -103,16 +101,16 @@ impl Code {
                 | Self::RequestsUnanswered
                 | Self::StoppedResponding
         );
-        let is_of_script = matches!(
-            self,
-            Self::Unexpected
-                | Self::UnmetRequirement
-                | Self::DidNotSucceed
-                | Self::ExecAtDead
-                | Self::ExecFailed
-                | Self::ExecTimedOut
-        );
-        is_of_start || is_of_service || is_of_script
+        let is_of_command =
+            matches!(self, Self::UnmetRequirement | Self::DidNotSucceed | Self::ExecAtDead | Self::ExecTimedOut);
+        is_of_start || is_of_service || is_of_command
+    }
+
+    /// Returns whether this failure may show wrong data as well as servers that do not serve.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn is_ambiguous(self) -> bool {
+        matches!(self, Self::Unexpected | Self::ExecFailed | Self::NotConverged)
     }
 
     /// Returns the code with this name.
@@ -611,7 +609,7 @@ codes! {
     }
 
     Warning, NoEvidence, Host {
-        /// A search has not counted a failed check, because a server had refused to start after a disk error.
+        /// A check of a search needs a server that has refused to start after a disk error.
         CheckAfterRefusal = "check-after-refusal",
         /// The script has no commands.
         EmptyScript = "empty-script",

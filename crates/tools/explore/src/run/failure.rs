@@ -143,7 +143,7 @@ impl ScheduleFailure {
     }
 
     /// Classifies a failed check. Its text begins with a headline, if the recorder has one.
-    fn of_check(failed: &ScriptFailure, recorder: Option<&HeadlineRecorder>) -> Self {
+    pub(super) fn of_check(failed: &ScriptFailure, recorder: Option<&HeadlineRecorder>) -> Self {
         let cause = match failed.program {
             _ if matches!(failed.finding.code, Code::ProgramCrashed | Code::SanitizerReport) => FailureCause::Crash,
             Some(ProgramFailure::Exited) => FailureCause::Exit,
@@ -179,8 +179,10 @@ impl ScheduleFailure {
         let stopped = |cause, kind| Some(Self::new(cause, kind, outcome.stopped.clone()?));
         match outcome.verdict {
             // A correct server may refuse the files that a disk error has left.
-            Verdict::Failed if outcome.has_refused_start => {
-                Some(Self::of_check(outcome.violations().next()?, recorder))
+            Verdict::Failed if !outcome.refusing_servers.is_empty() => {
+                let may_be_outage = |code: Code| code.is_lack_of_service() || code.is_ambiguous();
+                let violation = outcome.failures.iter().find(|it| !may_be_outage(it.finding.code))?;
+                Some(Self::of_check(violation, recorder))
             }
             Verdict::Failed => Some(Self::of_check(outcome.failures.first()?, recorder)),
             Verdict::NodeFault => {

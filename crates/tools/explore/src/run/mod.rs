@@ -8,6 +8,7 @@ mod headline;
 pub mod live;
 pub mod load;
 pub mod panics;
+mod refusal;
 pub mod server_invariant;
 pub mod states;
 pub mod tally;
@@ -30,6 +31,7 @@ use crate::run::headline::HeadlineRecorder;
 use crate::run::live::{LiveRun, RunEnd, SCRIPT_NAME, ServerSupport, may_flood, parse_schedule};
 use crate::run::load::{LoadCounts, LoadGaps, LoadObserver};
 use crate::run::panics::catch_quietly;
+use crate::run::refusal::CheckAfterRefusal;
 use crate::run::states::{StateCode, StateObserver};
 use crate::run::tally::{AssertionTally, SearchEvidence, Tally};
 use crate::run::traffic::TrafficObserver;
@@ -77,7 +79,10 @@ pub struct ScheduleOutcome {
     pub plan: Plan,
     /// What is wrong with the run, if anything is.
     pub failure: Option<ScheduleFailure>,
-    /// The ID of that failure, if a search reports only the first schedule with each.
+    /// A failed check that counts only if a control run passes it.
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only searches of programs read it"))]
+    pub(crate) check_after_refusal: Option<CheckAfterRefusal>,
+    /// The ID of `failure`, if a search reports only the first schedule with each.
     pub failure_id: Option<String>,
     /// The failures of further rounds, each with its plan.
     pub later_failures: Vec<(Plan, ScheduleFailure)>,
@@ -116,8 +121,6 @@ impl From<SystemError> for ScheduleOutcome {
 }
 
 const NO_FAULT: &str = "no fault had an effect; choose other --faults, or let the nodes exchange messages meanwhile";
-const CHECK_AFTER_REFUSAL: &str = "an `exec` or `expect` failed while a server refused to start after a disk error, and \
-                                   was not counted; check the data with a workload, which tells a loss from an outage";
 const NOTHING_TO_CHECK: &str =
     "there was nothing to check during or after the faults; add a check after them, or lengthen the workload";
 
@@ -145,7 +148,8 @@ impl RunConfig {
         let run = || {
             let outcome = run_script_with_promises(&script, self.options, observers, &self.switches.promises());
             let failure = failure_of(&outcome, Some(&recorder), script.statements.iter().any(may_flood), interruption);
-            Replay { failure, has_passed: outcome.verdict == Verdict::Passed }
+            let check_after_refusal = CheckAfterRefusal::of(&outcome, Some(&recorder));
+            Replay { failure, has_passed: outcome.verdict == Verdict::Passed, check_after_refusal }
         };
         catching_panics(protocol, run).unwrap_or_else(Replay::failed)
     }
@@ -167,7 +171,7 @@ impl RunConfig {
         let LiveRun { mut runner, plan, early_judgments, mut support, events, may_flood, .. } = run;
         let mut is_supervised_timeout = false;
         let mut has_refused_start = false;
-        let mut excused_check = None;
+        let mut check_after_refusal = None;
         let mut finish = |end| {
             let result = match end {
                 Ok(()) => runner.end(),
@@ -182,8 +186,8 @@ impl RunConfig {
                 is_supervised_timeout = is_timeout && runner.cluster().capabilities(failure.node).supervisor;
             }
             let outcome = runner.outcome(&result);
-            has_refused_start = outcome.has_refused_start;
-            excused_check = excused_check_of(&outcome);
+            has_refused_start = !outcome.refusing_servers.is_empty();
+            check_after_refusal = CheckAfterRefusal::of(&outcome, recorder.as_ref());
             failure_of(&outcome, recorder.as_ref(), may_flood, interruption)
         };
         // Servers still take steps while a run ends, so they may panic there too.
@@ -204,7 +208,6 @@ impl RunConfig {
         if has_refused_start {
             // The checks could not end, through no fault of the script.
             gaps.retain(|it| !is_lack_of_evidence(&it.gap));
-            gaps.extend(excused_check.map(SearchGap::from));
         } else if is_unjudged && protocol.is_none() && !is_undecided {
             // With state machines the search also chooses the operations, so a user has no remedy.
             gaps.push(Finding::new(Code::NothingToCheck, NOTHING_TO_CHECK).into());
@@ -231,6 +234,7 @@ impl RunConfig {
         ScheduleOutcome {
             plan,
             failure,
+            check_after_refusal,
             steps,
             tally,
             gaps,
@@ -281,11 +285,13 @@ pub struct Replay {
     pub failure: Option<ScheduleFailure>,
     /// Whether the run has passed. One without a failure may be undecided.
     pub has_passed: bool,
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only searches of programs read it"))]
+    pub(crate) check_after_refusal: Option<CheckAfterRefusal>,
 }
 
 impl Replay {
     fn failed(failure: ScheduleFailure) -> Self {
-        Self { failure: Some(failure), has_passed: false }
+        Self { failure: Some(failure), has_passed: false, check_after_refusal: None }
     }
 }
 
@@ -293,13 +299,6 @@ fn has_idle_disks(cluster: &SimulatedCluster) -> bool {
     let nodes = cluster.node_names();
     let has_disks = nodes.iter().any(|node| cluster.has_program_disk(*node));
     has_disks && nodes.iter().all(|node| cluster.disk_calls(*node) == 0)
-}
-
-/// Returns a warning if one of the script's own checks has failed after a refusal to start. Unlike a built-in check, it
-/// does not tell wrong data from a lack of service.
-fn excused_check_of(outcome: &ScriptOutcome) -> Option<Finding> {
-    let has_failed = outcome.failures.iter().any(|it| matches!(it.finding.code, Code::ExecFailed | Code::Unexpected));
-    has_failed.then(|| Finding::new(Code::CheckAfterRefusal, CHECK_AFTER_REFUSAL))
 }
 
 /// Returns the failure of a run, unless the servers are not to blame.

@@ -6,6 +6,7 @@ use std::rc::Rc;
 use splitbrain_commands::RunOptions;
 use splitbrain_core::base::{Span, SystemError};
 use splitbrain_core::fault::StallCommand;
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, TraceHash};
 use splitbrain_orchestrator::{HungThread, InMemory, Interruption};
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -14,8 +15,11 @@ use splitbrain_process::Processes;
 use crate::nemesis::program::{ProgramSchedule, replay_prefix};
 use crate::plan::Plan;
 use crate::run::failure::{FailureCause, ScheduleFailure};
-use crate::run::{RunConfig, ScheduleOutcome, ServersUnderTest};
+use crate::run::{Replay, RunConfig, ScheduleOutcome, ServersUnderTest};
 use crate::switches::SearchSwitches;
+
+const CHECK_NEEDS_SERVER: &str = "a server refused to start after a disk error, and a check cannot pass without it; \
+                                  a workload checks the responses before such a refusal too";
 
 /// Returns whether a script has the same events and the same end with servers as processes as it has in memory.
 #[must_use]
@@ -99,6 +103,21 @@ impl ProgramRunner {
         if outcome.failure.is_some() && (self.processes.forget_idle_nodes() || outcome.is_supervised_timeout) {
             outcome = self.next_run().map_or_else(ScheduleOutcome::from, execute);
         }
+        self.decide_check_after_refusal(outcome)
+    }
+
+    /// Makes such a check the failure of the run, unless it needs the servers that are down.
+    fn decide_check_after_refusal(&self, mut outcome: ScheduleOutcome) -> ScheduleOutcome {
+        let (None, Some(check)) = (&outcome.failure, outcome.check_after_refusal.take()) else { return outcome };
+        let control = match self.next_run() {
+            Ok(run) => run.run_script(&check.control_plan(&outcome.plan).to_string(), Vec::new()),
+            Err(error) => return error.into(),
+        };
+        if control.has_passed {
+            outcome.failure = Some(check.failure);
+        } else {
+            outcome.gaps.push(Finding::new(Code::CheckAfterRefusal, CHECK_NEEDS_SERVER).into());
+        }
         outcome
     }
 
@@ -119,10 +138,11 @@ impl ProgramRunner {
 }
 
 fn replay(run: RunConfig, plan: &Plan, tail: Option<Span>, observers: Vec<Box<dyn Observer>>) -> ScheduleOutcome {
-    match tail {
-        Some(tail) => run.drive(&mut |run| replay_prefix(run, plan, tail), observers),
-        None => ScheduleOutcome { failure: run.run_script(&plan.to_string(), observers).failure, ..Default::default() },
+    if let Some(tail) = tail {
+        return run.drive(&mut |run| replay_prefix(run, plan, tail), observers);
     }
+    let Replay { failure, check_after_refusal, .. } = run.run_script(&plan.to_string(), observers);
+    ScheduleOutcome { plan: plan.clone(), failure, check_after_refusal, ..Default::default() }
 }
 
 /// Collects the commands that would repeat the random stalls of a run, in order.
