@@ -84,7 +84,7 @@ pub use run::scripts::{run_script, run_script_with_promises};
 pub use run::{CommandProgress, Runner};
 pub use service_check::named_services;
 pub use splitbrain_system::ROUND_PLACEHOLDER;
-pub use state::{EachServes, ServiceGoal, WorkloadRun};
+pub use state::{EachServes, LoadRequests, ServiceGoal, WorkloadRun};
 pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};
 pub use system_parameters::{parameter_of, parameter_of_system, too_few_servers};

@@ -76,7 +76,7 @@ pub fn system_option(given: Option<&Path>, are_servers_chosen: bool) -> Option<P
 // What warnings mean for the exit code.
 #[derive(Args, Clone, Copy, Default)]
 pub struct WarningOptions {
-    /// Exit with code 1 instead of 0 if there is a warning: advice on a likely mistake on which no check depends (see
+    /// Exit with code 1 instead of 0 if there is a warning: advice on a likely error on which no check depends (see
     /// `master help manual verdicts`).
     #[arg(long)]
     pub deny_warnings: bool,

@@ -18,7 +18,7 @@ use crate::commands::workloads::{describe_open_line, longest_open_line, unproven
 use crate::execution::advance_or_idle;
 use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation};
 use crate::roles::resolve_option;
-use crate::state::{EachServes, Experiment, MissingService, Pace, ServiceGoal};
+use crate::state::{EachServes, Experiment, LoadRequests, MissingService, Pace, ServiceGoal};
 use splitbrain_orchestrator::RunError;
 
 /// The limit of `probe`, unless the script sets another or the system is slow.
@@ -33,10 +33,19 @@ const MIN_TIMEOUT: Span = Span::milliseconds(200);
 const ROUND_REQUESTS: u32 = 16;
 
 arguments! {
-    /// `load [RATE] [of=SERVERS]`
+    /// `load [RATE] [of=SERVERS] [requests=all|writes]`
     pub struct SetLoad {
         rate: Option<Decimal>,
         servers: Option<Programs> => key_and_name("of", "SERVERS"),
+        requests: Option<LoadRequests> => key_and_name("requests", "KIND"),
+    }
+}
+
+impl Choices for LoadRequests {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("all", Self::All), Choice::word("writes", Self::Writes)]
     }
 }
 
@@ -49,7 +58,8 @@ impl Command for SetLoad {
                       script waits for the workload's end. Without RATE, the workload returns to its own rate and \
                       time. While a RATE is set, the servers get requests in turn, or only those that `of` names. \
                       Clients then do not wait for a server that is down, and a request is skipped if no client is \
-                      free.",
+                      free. With `requests=writes`, clients leave out reads as far as the workload allows, which fills \
+                      a log sooner.",
             example: "load 100",
             ..CommandInfo::default()
         }
@@ -62,13 +72,17 @@ impl Command for SetLoad {
         }
         let now = experiment.cluster().now();
         let timeout = request_timeout(experiment);
-        experiment.workloads_mut().running.as_mut().expect("it runs").set_load(self.rate, servers, timeout, now);
+        let workload = experiment.workloads_mut().running.as_mut().expect("it runs");
+        workload.set_load(self.rate, servers, self.requests.unwrap_or_default(), timeout, now);
         Ok(())
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
         if self.servers.is_some() && self.rate.is_none() {
             return Some(Diagnostic::new("`of` needs a rate", place).label("write `load 100 of=s1`"));
+        }
+        if self.requests.is_some() && self.rate.is_none() {
+            return Some(Diagnostic::new("`requests` needs a rate", place).label("write `load 100 requests=writes`"));
         }
         None
     }

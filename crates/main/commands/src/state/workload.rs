@@ -26,8 +26,8 @@ const WRONG_ANSWERS_SHOWN: u64 = 3;
 /// How many times longer a client waits for a final request. That may ask for everything at once, and a server may need
 /// other nodes for each piece. A request at a console gets that time too, because no other can be typed meanwhile.
 const FINAL_TIMEOUT_FACTOR: u64 = 12;
-/// How many requests a probe may discard to get a read or a write.
-const MAX_DRAWS: usize = 32;
+/// How many requests may be discarded to get a read or a write.
+const MAX_DISCARDED: usize = 32;
 
 /// The requests of clients that the master itself runs: workloads and `call`.
 #[derive(Default)]
@@ -71,6 +71,8 @@ pub struct WorkloadRun {
     own_pace: Option<Pace>,
     /// The servers that `load` sends requests to, the next one first.
     loaded: VecDeque<NodeName>,
+    /// The requests that `load` sends.
+    loaded_requests: LoadRequests,
     /// When the servers have passed the last `probe`.
     pub served_at: Option<Time>,
     /// For each server, the error of the last request that it did not serve, unless that request timed out.
@@ -92,6 +94,16 @@ pub struct WorkloadRun {
     rng: Rng,
     /// The number of begins and ends of requests so far.
     pub moments: u64,
+}
+
+/// Which requests of a workload `load` sends.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum LoadRequests {
+    /// Reads and writes, as the workload mixes them.
+    #[default]
+    All,
+    /// Those that may change something, as long as the workload has any.
+    Writes,
 }
 
 /// A client of a workload.
@@ -212,6 +224,7 @@ impl WorkloadRun {
             next,
             own_pace: None,
             loaded: VecDeque::new(),
+            loaded_requests: LoadRequests::All,
             served_at: None,
             last_errors: BTreeMap::new(),
             rng,
@@ -220,7 +233,14 @@ impl WorkloadRun {
     }
 
     /// Sets a rate that lasts beyond the workload's time, or returns to the workload's own pace.
-    pub fn set_load(&mut self, rate: Option<u64>, servers: Option<Vec<NodeName>>, timeout: Span, now: Time) {
+    pub fn set_load(
+        &mut self,
+        rate: Option<u64>,
+        servers: Option<Vec<NodeName>>,
+        requests: LoadRequests,
+        timeout: Span,
+        now: Time,
+    ) {
         let mut servers = servers.unwrap_or_else(|| Vec::from_iter(self.servers()));
         // Frequent changes of the rate must not favor the first server.
         servers.sort_by_cached_key(|server| {
@@ -228,6 +248,7 @@ impl WorkloadRun {
             clients.map(|client| client.last_request).max()
         });
         self.loaded = servers.into();
+        self.loaded_requests = requests;
         let own = self.own_pace.take().unwrap_or(self.pace);
         if rate.is_some() {
             self.own_pace = Some(own);
@@ -293,6 +314,33 @@ impl WorkloadRun {
         None
     }
 
+    /// Returns the next request, and the client that sends it.
+    fn next_request(&mut self, cluster: &SimulatedCluster) -> Option<(usize, Json)> {
+        let client = self.next_client(cluster)?;
+        if self.is_under_load() && self.loaded_requests == LoadRequests::Writes {
+            let server = self.clients[client].server;
+            // Some clients of a workload only read.
+            let free: Vec<_> = self.free_clients().filter(|other| self.clients[*other].server == server).collect();
+            for writer in free {
+                if let Some(write) = self.next_of_kind(writer, false) {
+                    return Some((writer, write));
+                }
+            }
+        }
+        Some((client, self.workload.next(client, &mut self.rng)))
+    }
+
+    /// Returns the next read or write of a client, unless the workload has too many other requests first.
+    fn next_of_kind(&mut self, client: usize, is_read: bool) -> Option<Json> {
+        for _ in 0..MAX_DISCARDED {
+            let request = self.workload.next(client, &mut self.rng);
+            if self.workload.changes_nothing(&request) == is_read {
+                return Some(request);
+            }
+        }
+        None
+    }
+
     /// Returns whether the requests are typed at consoles.
     pub fn has_consoles(&self) -> bool {
         self.clients[0].console.is_some()
@@ -308,18 +356,12 @@ impl WorkloadRun {
         timeout: Span,
     ) -> Result<Option<usize>, RunError> {
         let Some(client) = self.free_client_of(server) else { return Ok(None) };
-        let mut request = self.workload.next(client, &mut self.rng);
-        // A console may take only a few requests during a probe, so random ones might all be of one kind.
-        if self.has_consoles()
-            && let Some(lacks_read) = lacks_read
-        {
-            for _ in 0..MAX_DRAWS {
-                if self.workload.changes_nothing(&request) == lacks_read {
-                    break;
-                }
-                request = self.workload.next(client, &mut self.rng);
-            }
-        }
+        let lacking = match lacks_read {
+            // A console may take only a few requests during a probe, so random ones might all be of one kind.
+            Some(is_read) if self.has_consoles() => self.next_of_kind(client, is_read),
+            _ => None,
+        };
+        let request = lacking.unwrap_or_else(|| self.workload.next(client, &mut self.rng));
         self.send(cluster, client, request, false, timeout)?;
         Ok(Some(self.operations.len() - 1))
     }
@@ -544,8 +586,7 @@ impl WorkloadRun {
         while let Some(next) = self.next
             && next <= now
         {
-            if let Some(client) = self.next_client(cluster) {
-                let request = self.workload.next(client, &mut self.rng);
+            if let Some((client, request)) = self.next_request(cluster) {
                 self.ask(cluster, client, request, false)?;
                 were_any = true;
             } else if !self.is_under_load() {

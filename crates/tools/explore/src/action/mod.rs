@@ -14,7 +14,7 @@ pub mod tests;
 use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
-use splitbrain_commands::{EachServes, ServiceGoal, Statement, joined_nodes};
+use splitbrain_commands::{EachServes, LoadRequests, ServiceGoal, Statement, joined_nodes};
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::fault::StallCommand;
 use splitbrain_orchestrator::NodeSpec;
@@ -233,9 +233,10 @@ impl Display for Action {
             Self::SyncDisks => write!(f, "{command} all sync"),
             Self::AwaitHealth => write!(f, "{command} timeout=continue"),
             Self::CheckHealth | Self::Stabilize | Self::PrintLeader | Self::Load(None) => f.write_str(command),
-            Self::Load(Some(LoadSetting { rate, servers })) => {
+            Self::Load(Some(LoadSetting { rate, servers, requests })) => {
                 write!(f, "{command} {}", *rate as f64 / 1_000.0)?;
-                write_option(f, "of", servers.clone().map(SelectedNodes::Only))
+                write_option(f, "of", servers.clone().map(SelectedNodes::Only))?;
+                write_option(f, "requests", (*requests == LoadRequests::Writes).then_some("writes"))
             }
             Self::Probe(ServiceGoal { servers, each }, limit) => {
                 write!(f, "{command} within {limit}")?;
@@ -285,6 +286,8 @@ pub struct LoadSetting {
     pub rate: u64,
     /// `None` for all servers of the workload.
     pub servers: Option<Vec<NodeName>>,
+    /// Whether reads are left out.
+    pub requests: LoadRequests,
 }
 
 fn write_option(f: &mut Formatter<'_>, key: &str, value: Option<impl Display>) -> fmt::Result {

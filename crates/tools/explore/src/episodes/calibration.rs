@@ -8,7 +8,7 @@
 
 use std::fmt::{self, Display, Formatter};
 
-use splitbrain_commands::{EachServes, ServiceGoal};
+use splitbrain_commands::{EachServes, LoadRequests, ServiceGoal};
 use splitbrain_core::base::{NodeName, Span};
 
 use crate::action::{Action, LinkAction, LoadSetting, SelectedLinks};
@@ -100,7 +100,7 @@ impl Calibration {
 }
 
 fn load(requests_per_second: u64) -> Action {
-    Action::Load(Some(LoadSetting { rate: requests_per_second * 1_000, servers: None }))
+    Action::Load(Some(LoadSetting { rate: requests_per_second * 1_000, servers: None, requests: LoadRequests::All }))
 }
 
 /// Sends requests until a server makes a disk call that it does not make for every request. Returns whether one has.
@@ -109,7 +109,7 @@ fn provoke_compaction(run: &mut LiveRun, observer: &ActivityObserver) -> Result<
     let time_for = |requests| Span::milliseconds(requests * 1_000 / RATE);
     let writers = run.runner.workload().map(|workload| Vec::from_iter(workload.serving(0, false)));
     let servers = writers.filter(|writers| !writers.is_empty());
-    run.perform(Action::Load(Some(LoadSetting { rate: RATE * 1_000, servers })))?;
+    run.perform(Action::Load(Some(LoadSetting { rate: RATE * 1_000, servers, requests: LoadRequests::Writes })))?;
     // These requests show which calls are common.
     run.wait_until(time_for(50), &mut |_| false)?;
     observer.begin_compaction();

@@ -21,10 +21,14 @@ const MAX_STRIKES: usize = 5;
 const MAX_OUTAGE: Span = Span::seconds(100);
 /// The requests in one failover time that overflow small queues and pools.
 const BACKLOG_REQUESTS: u64 = 200;
-/// The most requests that are sent to fill a page of a log.
-const MAX_TEARING_REQUESTS: u64 = 500;
+/// The most writes that are sent to fill a page of a log.
+const MAX_TEARING_REQUESTS: u64 = 200;
 /// The most crashes that aim at such writes. About one in three tears its write.
 const MAX_TEARS: usize = 4;
+/// The syncs in which a follower installs a snapshot: those of its file, of the directory, and of the log.
+const CATCH_UP_STEPS: u64 = 4;
+/// The writes that are sent to a leader which cannot commit them. Each blocks a client.
+const STUCK_WRITES: u64 = 12;
 
 /// The outline of an episode.
 pub struct Scenario {
@@ -46,7 +50,20 @@ pub static SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "deposed leaders",
         play: |episode| episode.depose_leader(),
-        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&NETWORK) { 38 } else { 0 },
+        weight: |stage| if stage.is_cluster() && stage.kinds.contains(&NETWORK) { 34 } else { 0 },
+    },
+    Scenario {
+        name: "diverging logs",
+        play: |episode| episode.diverge_logs(),
+        weight: |stage| {
+            let applies = stage.load.is_some() && stage.is_cluster() && stage.kinds.contains(&NETWORK);
+            if applies { 14 } else { 0 }
+        },
+    },
+    Scenario {
+        name: "failovers after faults",
+        play: |episode| episode.fail_over_after_fault(),
+        weight: |stage| if stage.load.is_some() && stage.is_cluster() && can_take_away(stage) { 14 } else { 0 },
     },
     Scenario {
         name: "changes of the quorum",
@@ -61,7 +78,7 @@ pub static SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "bursts of writes",
         play: |episode| episode.force_compaction(),
-        weight: |stage| if stage.compacts { 12 } else { 3 * u64::from(stage.load.is_some()) },
+        weight: |stage| if stage.compacts { 22 } else { 3 * u64::from(stage.load.is_some()) },
     },
     Scenario {
         name: "torn writes",
@@ -204,6 +221,60 @@ impl Episode<'_, '_> {
         self.serve_under_faults()
     }
 
+    /// Gives an isolated leader more writes than its successor gets, and lets it stand for election when that is gone.
+    /// Finds wrong comparisons of logs, and conflicting entries that stay.
+    fn diverge_logs(&mut self) -> Result<(), Halt> {
+        let old_leader = self.leader()?;
+        let stage = &mut *self.stage;
+        let others = stage.others(old_leader);
+        network::episode_partition(stage, old_leader)?;
+        stage.address(&[old_leader]);
+        stage.burst_writes(STUCK_WRITES)?;
+        stage.address(&others);
+        if !stage.await_write()? {
+            return Ok(());
+        }
+        stage.drain()?;
+        let new_leader = self.leader_among(&others);
+        let stage = &mut *self.stage;
+        if stage.rng.one_in(2) {
+            // The old leader replaces some entries, and is then the only other one with the last write.
+            let mut rest = others;
+            rest.retain(|server| *server != new_leader);
+            stage.heal_all()?;
+            if let Some(follower) = stage.rng.any_of(&rest) {
+                network::episode_partition(stage, follower)?;
+            }
+            stage.address(&[new_leader]);
+            stage.await_write()?;
+            stage.drain()?;
+        }
+        let earlier = self.stage.active.len();
+        self.take_away(new_leader)?;
+        for _ in 0..earlier {
+            self.stage.heal(0)?;
+        }
+        self.serve_under_faults()
+    }
+
+    /// Writes under a fault that the leader survives, and then takes it away. Finds replicas that differ unnoticed.
+    fn fail_over_after_fault(&mut self) -> Result<(), Halt> {
+        let leader = self.leader()?;
+        self.stage.address(&[leader]);
+        self.stage.send_rounds(1)?;
+        self.faults.strike(self.stage, leader, |effect| matches!(effect, Effect::Disturbs | Effect::DiskError))?;
+        self.stage.burst_writes(3)?;
+        if self.stage.has_disk_error() || self.stage.rng.one_in(2) {
+            self.stage.heal_all()?;
+            self.stage.burst_writes(2)?;
+        }
+        // Further writes would cover what these have done.
+        self.stage.drain()?;
+        self.stage.heal_all()?;
+        self.take_away(leader)?;
+        self.serve_under_faults()
+    }
+
     /// Writes without one server, and then makes that server part of the only quorum. Finds votes for stale servers, and
     /// what a single replica forgets.
     fn change_quorum(&mut self) -> Result<(), Halt> {
@@ -264,7 +335,8 @@ impl Episode<'_, '_> {
         } else {
             power::slow_down_syncs(stage, present.clone().into())?;
             if let Some(server) = stage.await_compaction()? {
-                stage.await_some_disk_calls(server)?;
+                let steps = stage.choose_disk_steps();
+                stage.await_disk_steps(server, steps)?;
             }
         }
         if stage.has_disk_error() || !stage.rng.one_in(4) {
@@ -279,13 +351,19 @@ impl Episode<'_, '_> {
     /// Writes without an absent follower, lets it return, and hits it at several points while it catches up.
     fn interrupt_catch_up(&mut self, target: NodeName) -> Result<(), Halt> {
         if self.stage.await_write()? {
-            self.stage.burst(20)?;
+            self.stage.burst_writes(8)?;
         }
         let leader = self.leader()?;
-        for _ in 0..self.stage.rng.weighted(&[(1, 0), (2, 1), (2, 2), (1, 3)]) {
+        // A follower begins again after each interruption, until it has made some progress durable. So one that gets
+        // a step further each time is hit just after that.
+        let is_stepwise = self.stage.rng.one_in(2);
+        let interruptions =
+            if is_stepwise { CATCH_UP_STEPS } else { self.stage.rng.weighted(&[(1, 0), (2, 1), (2, 2), (1, 3)]) };
+        for number in 0..interruptions {
             self.stage.heal_all()?;
             power::slow_down_syncs(self.stage, target.into())?;
-            self.stage.await_catch_up(target)?;
+            let steps = if is_stepwise { number } else { self.stage.choose_disk_steps() };
+            self.stage.await_catch_up(target, steps)?;
             restarts::interrupt(self.stage, target)?;
         }
         self.stage.heal_all()?;
@@ -431,6 +509,12 @@ impl Episode<'_, '_> {
     fn leader(&mut self) -> Result<NodeName, Halt> {
         let any = self.stage.rng.one_of(&self.stage.shape.servers);
         Ok(self.stage.find_leader()?.unwrap_or(any))
+    }
+
+    /// Returns the leader of a part of the cluster.
+    fn leader_among(&mut self, servers: &[NodeName]) -> NodeName {
+        let any = self.stage.rng.one_of(servers);
+        self.stage.guess_leader(servers).unwrap_or(any)
     }
 
     /// Draws a server of a cluster that does not lead. One that stores data is more likely than a witness.

@@ -93,7 +93,7 @@ impl EpisodeRun<'_> {
             self.seed % KIND_CYCLE == 4 && schedule.cluster.servers.len() > 1 && schedule.kinds.contains(&NETWORK);
         let kinds = if spares_servers { schedule.kinds.without(&PROCESSES) } else { schedule.kinds_of_seed(self.seed) };
         let rate = rng.one_of(&[200, 500]);
-        let clients = if spares_servers { 20 } else { 8 };
+        let clients = if spares_servers { 20 } else { 10 };
         let plan = if self.has_faults { schedule.plan_for_seed(self.seed) } else { schedule.plan.with_seed(self.seed) };
         let mut plan = with_workload(schedule, plan, rate, clients);
         plan.recovery = Some(Box::new(self.recovery(&mut rng)));

@@ -19,17 +19,15 @@ pub fn run(stage: &mut Stage<'_>, faults: FaultDeck, seed: u64) -> Result<(), Ha
     let is_timed = stage.time_left().is_some();
     let has_long_outage = is_timed || seed % LONG_OUTAGE_EVERY == 3;
     let long_outage_at = has_long_outage.then(|| stage.rng.below(4));
-    let mut weights: Vec<_> = SCENARIOS.iter().map(|scenario| 64 * (scenario.weight)(stage)).zip(0..).collect();
+    let weights: Vec<_> = SCENARIOS.iter().map(|scenario| (scenario.weight)(stage)).collect();
     let mut episode = Episode { stage, faults };
     if is_timed && episode.stage.rng.one_in(4) {
         // Only this fault can meet what the last line has started.
         episode.strike_once()?;
     }
     for number in 0.. {
-        let index = episode.stage.rng.weighted(&weights);
-        let scenario = if Some(number) == long_outage_at { &LONG_OUTAGE } else { &SCENARIOS[index] };
-        // Runs are expensive, so a few of them must cover all scenarios.
-        weights[index].0 -= weights[index].0 / 4;
+        let turn = seed.wrapping_mul(EPISODES + 1).wrapping_add(number);
+        let scenario = if Some(number) == long_outage_at { &LONG_OUTAGE } else { &SCENARIOS[index_at(turn, &weights)] };
         let begin = episode.stage.now();
         // No rest follows the last one, so that the limit for the recovery counts from the end of a fault.
         if number == EPISODES && !is_timed {
@@ -45,6 +43,23 @@ pub fn run(stage: &mut Stage<'_>, faults: FaultDeck, seed: u64) -> Result<(), Ha
         }
     }
     episode.stage.idle_to_end()
+}
+
+/// Returns whose turn it is. Runs are expensive, so any few turns in a row must follow the weights, as random choices do
+/// only in the long run. The multiples of the golden ratio are spread most evenly.
+fn index_at(turn: u64, weights: &[u64]) -> usize {
+    /// Its fractional part, times 2^64.
+    const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
+    let fraction = turn.wrapping_mul(GOLDEN_RATIO) >> 32;
+    let position = (fraction * weights.iter().sum::<u64>()) >> 32;
+    let mut end = 0;
+    for (index, weight) in weights.iter().enumerate() {
+        end += weight;
+        if position < end {
+            return index;
+        }
+    }
+    unreachable!("random sequences always have a weight")
 }
 
 /// Rests after an episode, and returns whether the servers serve again. Those that have had a disk error are restarted
@@ -83,4 +98,22 @@ fn play(episode: &mut Episode<'_, '_>, scenario: &Scenario) -> Result<(), Halt> 
     });
     (scenario.play)(episode)?;
     episode.stage.heal_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_forty_turns_follow_the_weights() {
+        let weights = [20, 0, 12, 6, 2];
+        for first in [0, 7, 1_000_003, u64::MAX - 40] {
+            let mut counts = [0_u64; 5];
+            for turn in first..first + 40 {
+                counts[index_at(turn, &weights)] += 1;
+            }
+            assert_eq!(counts[1], 0);
+            assert!(counts.iter().zip(weights).all(|(count, weight)| count.abs_diff(weight) <= 1), "{counts:?}");
+        }
+    }
 }

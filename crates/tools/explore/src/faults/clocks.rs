@@ -44,7 +44,7 @@ fn rapid_wrong_clock(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
 const CLOCK_JUMP: Fault = Fault {
     kind: Some(&CLOCKS),
     rapid: None,
-    episode: Some(EpisodeForm { weight: 7, applies_to: always, effect: Effect::Other, inject: episode_clock_jump }),
+    episode: Some(EpisodeForm { weight: 7, applies_to: always, effect: Effect::Disturbs, inject: episode_clock_jump }),
 };
 
 /// A wrong date matters most to a server that has to rely on its clock, because it hears from nobody.
@@ -59,7 +59,7 @@ fn episode_clock_jump(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Hal
 const CLOCK_DRIFT: Fault = Fault {
     kind: Some(&DRIFT),
     rapid: None,
-    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Other, inject: episode_clock_drift }),
+    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Disturbs, inject: episode_clock_drift }),
 };
 
 fn episode_clock_drift(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {

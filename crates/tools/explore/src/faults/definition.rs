@@ -48,6 +48,9 @@ pub struct EpisodeForm {
 pub enum Effect {
     /// It keeps its state, but the others hear nothing from it.
     Silences,
+    /// It ends.
+    Ends,
     DiskError,
-    Other,
+    /// It goes on, and the others may still hear from it.
+    Disturbs,
 }

@@ -150,7 +150,12 @@ pub fn fail_compaction(stage: &mut Stage<'_>, servers: &[NodeName]) -> Result<()
 const STALLED_DISK: Fault = Fault {
     kind: Some(&DISKS),
     rapid: None,
-    episode: Some(EpisodeForm { weight: 4, applies_to: always, effect: Effect::Other, inject: episode_stalled_disk }),
+    episode: Some(EpisodeForm {
+        weight: 4,
+        applies_to: always,
+        effect: Effect::Disturbs,
+        inject: episode_stalled_disk,
+    }),
 };
 
 pub fn episode_stalled_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -172,7 +177,7 @@ pub fn episode_stalled_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(
 const LOST_DISK: Fault = Fault {
     kind: Some(&DATA_LOSS),
     rapid: None,
-    episode: Some(EpisodeForm { weight: 3, applies_to: always, effect: Effect::Other, inject: episode_lost_disk }),
+    episode: Some(EpisodeForm { weight: 3, applies_to: always, effect: Effect::Ends, inject: episode_lost_disk }),
 };
 
 /// Only one server of a run loses data, so that its replicas could restore it.

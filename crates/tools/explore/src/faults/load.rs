@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_checker::history::Call;
+use splitbrain_commands::LoadRequests;
 use splitbrain_core::base::{NodeName, Span};
 
 use crate::action::{Action, LoadSetting};
@@ -26,8 +27,13 @@ const POLL_REQUESTS: u64 = 8;
 impl Stage<'_> {
     /// Sets the rate, in thousandths of a request per second, but at most to the high rate.
     fn set_rate(&mut self, rate: u64) -> Result<(), Halt> {
+        self.set_load(rate, LoadRequests::All)
+    }
+
+    fn set_load(&mut self, rate: u64, requests: LoadRequests) -> Result<(), Halt> {
         let Some(load) = &mut self.load else { return Ok(()) };
-        let setting = LoadSetting { rate: two_digits(rate).clamp(1, load.busy_rate), servers: load.addressed.clone() };
+        let rate = two_digits(rate).clamp(1, load.busy_rate);
+        let setting = LoadSetting { rate, servers: load.addressed.clone(), requests };
         if load.current.as_ref() != Some(&setting) {
             load.current = Some(setting.clone());
             self.run.perform(Action::Load(Some(setting)))?;
@@ -75,7 +81,16 @@ impl Stage<'_> {
 
     /// Sends about so many requests at the high rate.
     pub fn burst(&mut self, requests: u64) -> Result<(), Halt> {
-        self.set_rate(u64::MAX)?;
+        self.burst_of(requests, LoadRequests::All)
+    }
+
+    /// Sends about so many writes at the high rate.
+    pub fn burst_writes(&mut self, writes: u64) -> Result<(), Halt> {
+        self.burst_of(writes, LoadRequests::Writes)
+    }
+
+    fn burst_of(&mut self, requests: u64, kind: LoadRequests) -> Result<(), Halt> {
+        self.set_load(u64::MAX, kind)?;
         // A user's low rate must not make every fault a long one.
         let limit = self.scale.times(4).max(Span::seconds(2));
         self.wait(self.time_for(requests).min(limit))
@@ -141,27 +156,27 @@ impl Stage<'_> {
     /// sends a drawn number.
     pub fn await_compaction(&mut self) -> Result<Option<NodeName>, Halt> {
         if !self.compacts {
-            let requests = self.rng.weighted(&[(2, 100), (1, 400)]);
-            self.burst(requests)?;
+            let requests = self.rng.weighted(&[(2, 40), (1, 150)]);
+            self.burst_writes(requests)?;
             return Ok(None);
         }
         let has_begun = self.send_until_more(MAX_COMPACTION_REQUESTS, ActivityObserver::rare_disk_calls)?;
         Ok(if has_begun { self.observer.last_rare_caller() } else { None })
     }
 
-    /// Sends at most so many requests until a server makes a write that a crash can tear, and returns that server.
+    /// Sends at most so many writes until a server makes a write that a crash can tear, and returns that server.
     pub fn await_tearable_write(&mut self, requests: u64) -> Result<Option<NodeName>, Halt> {
         let has_written = self.send_until_more(requests, ActivityObserver::tearable_writes)?;
         Ok(if has_written { self.observer.last_tearable_writer() } else { None })
     }
 
-    /// Sends at most so many requests until a count grows, and returns whether it has. Ends early if no write succeeds.
+    /// Sends at most so many writes until a count grows, and returns whether it has. Ends early if no write succeeds.
     fn send_until_more(&mut self, requests: u64, count: fn(&ActivityObserver) -> u64) -> Result<bool, Halt> {
         let observer = self.observer.clone();
         let before = count(&observer);
         for _ in 0..requests / BATCH_REQUESTS {
             let first = self.sent_requests();
-            self.set_rate(u64::MAX)?;
+            self.set_load(u64::MAX, LoadRequests::Writes)?;
             self.wait_until(self.time_for(BATCH_REQUESTS), &mut |_| count(&observer) > before)?;
             if count(&observer) > before {
                 return Ok(true);
@@ -173,8 +188,8 @@ impl Stage<'_> {
         Ok(false)
     }
 
-    /// Waits until a server that has returned stores data from a peer, and then for a few more of its disk calls.
-    pub fn await_catch_up(&mut self, server: NodeName) -> Result<(), Halt> {
+    /// Waits until a server that has returned stores data from a peer, and then for so many more steps with disk calls.
+    pub fn await_catch_up(&mut self, server: NodeName, steps: u64) -> Result<(), Halt> {
         let observer = self.observer.clone();
         self.lower_load()?;
         // The first ones open a connection.
@@ -184,12 +199,17 @@ impl Stage<'_> {
             return self.wait_some_hops();
         }
         self.await_disk_call(server, self.scale.times(2))?;
-        self.await_some_disk_calls(server)
+        self.await_disk_steps(server, steps)
     }
 
-    /// Lets a server take a few steps of a sequence of slow syncs.
-    pub fn await_some_disk_calls(&mut self, server: NodeName) -> Result<(), Halt> {
-        for _ in 0..self.rng.one_of(&[0, 0, 0, 1, 1, 2, 3, 6]) {
+    /// Chooses how far a server gets in a sequence of slow syncs.
+    pub fn choose_disk_steps(&mut self) -> u64 {
+        self.rng.one_of(&[0, 0, 0, 1, 1, 2, 3, 6])
+    }
+
+    /// Lets a server take so many steps of a sequence of slow syncs.
+    pub fn await_disk_steps(&mut self, server: NodeName, steps: u64) -> Result<(), Halt> {
+        for _ in 0..steps {
             self.await_disk_call(server, SLOW_SYNC.times(2) + self.latency.times(4))?;
         }
         Ok(())
@@ -295,22 +315,22 @@ impl Stage<'_> {
                 return Ok(leader);
             }
         }
-        Ok(self.guess_leader())
+        Ok(self.guess_leader(&self.shape.servers))
     }
 
-    /// Returns the server that has lately acknowledged writes fastest, because it forwards none, or else the busiest one.
-    fn guess_leader(&self) -> Option<NodeName> {
+    /// Returns the one that has lately acknowledged writes fastest, because it forwards none, or else the busiest one.
+    pub fn guess_leader(&self, servers: &[NodeName]) -> Option<NodeName> {
         let mut by_latency = BTreeMap::<Span, Vec<NodeName>>::new();
         if let Some(workload) = self.run.runner.workload() {
             let first = self.sent_requests().saturating_sub(8 * self.shape.servers.len());
-            for call in workload.served(first, false).filter(|call| self.shape.servers.contains(&call.asked())) {
+            for call in workload.served(first, false).filter(|call| servers.contains(&call.asked())) {
                 let latency = call.ended.map_or(Span(0), |ended| ended.at - call.begun.at);
                 by_latency.entry(latency).or_default().push(call.asked());
             }
         }
         match by_latency.values().next() {
             Some(fastest) => self.observer.busiest(fastest).or(fastest.last().copied()),
-            None => self.observer.busiest(&self.shape.servers),
+            None => self.observer.busiest(servers),
         }
     }
 }

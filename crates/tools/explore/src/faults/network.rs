@@ -94,7 +94,7 @@ const PARTIAL_PARTITION: Fault = Fault {
     episode: Some(EpisodeForm {
         weight: 9,
         applies_to: has_links,
-        effect: Effect::Other,
+        effect: Effect::Disturbs,
         inject: episode_partial_partition,
     }),
 };
@@ -111,7 +111,7 @@ const CLIENT_PARTITION: Fault = Fault {
     episode: Some(EpisodeForm {
         weight: 5,
         applies_to: has_client_hosts,
-        effect: Effect::Other,
+        effect: Effect::Disturbs,
         inject: episode_client_partition,
     }),
 };
@@ -148,7 +148,12 @@ const LOSSY_LINKS: Fault = Fault {
         switches: &[Losses, Delays, Duplicates],
         inject: rapid_lossy_links,
     }),
-    episode: Some(EpisodeForm { weight: 2, applies_to: has_peers, effect: Effect::Other, inject: episode_lossy_links }),
+    episode: Some(EpisodeForm {
+        weight: 2,
+        applies_to: has_peers,
+        effect: Effect::Disturbs,
+        inject: episode_lossy_links,
+    }),
 };
 
 /// Lets all links between servers lose, repeat or reorder messages at random, or slows down some.
@@ -186,7 +191,12 @@ fn episode_lossy_links(stage: &mut Stage<'_>, _: NodeName) -> Result<(), Halt> {
 const SLOW_LINKS: Fault = Fault {
     kind: Some(&NETWORK),
     rapid: None,
-    episode: Some(EpisodeForm { weight: 3, applies_to: has_peers, effect: Effect::Other, inject: episode_slow_links }),
+    episode: Some(EpisodeForm {
+        weight: 3,
+        applies_to: has_peers,
+        effect: Effect::Disturbs,
+        inject: episode_slow_links,
+    }),
 };
 
 fn episode_slow_links(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -198,7 +208,12 @@ fn episode_slow_links(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Hal
 const HELD_LINKS: Fault = Fault {
     kind: Some(&PACKETS),
     rapid: None,
-    episode: Some(EpisodeForm { weight: 8, applies_to: has_peers, effect: Effect::Other, inject: episode_held_links }),
+    episode: Some(EpisodeForm {
+        weight: 8,
+        applies_to: has_peers,
+        effect: Effect::Disturbs,
+        inject: episode_held_links,
+    }),
 };
 
 fn episode_held_links(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
@@ -225,7 +240,7 @@ const CONNECTION_RESET: Fault = Fault {
     episode: Some(EpisodeForm {
         weight: 6,
         applies_to: has_connections,
-        effect: Effect::Other,
+        effect: Effect::Disturbs,
         inject: episode_connection_reset,
     }),
 };

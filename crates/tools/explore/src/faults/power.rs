@@ -26,7 +26,7 @@ const DISK_USE_LIMIT: Span = Span::milliseconds(1_100);
 const CRASH: Fault = Fault {
     kind: Some(&POWER),
     rapid: Some(RapidForm { weight: 8, applies_to: always, switches: &[], inject: rapid_crash }),
-    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Other, inject: episode_crash }),
+    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Ends, inject: episode_crash }),
 };
 
 fn rapid_crash(testbed: &mut Testbed<'_>) -> Result<(), RunEnd> {
@@ -42,7 +42,7 @@ fn episode_crash(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 const CRASH_ALL: Fault = Fault {
     kind: Some(&POWER),
     rapid: Some(RapidForm { weight: 8, applies_to: always, switches: &[], inject: rapid_crash_all }),
-    episode: Some(EpisodeForm { weight: 8, applies_to: always, effect: Effect::Other, inject: episode_crash_all }),
+    episode: Some(EpisodeForm { weight: 8, applies_to: always, effect: Effect::Ends, inject: episode_crash_all }),
 };
 
 /// Replication hides what one server loses, but not what all lose together.
@@ -63,7 +63,7 @@ fn episode_crash_all(stage: &mut Stage<'_>, _: NodeName) -> Result<(), Halt> {
 const CRASH_AT_CALL: Fault = Fault {
     kind: Some(&POWER),
     rapid: Some(RapidForm { weight: 6, applies_to: always, switches: &[], inject: rapid_crash_at_call }),
-    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Other, inject: episode_crash_at_call }),
+    episode: Some(EpisodeForm { weight: 5, applies_to: always, effect: Effect::Ends, inject: episode_crash_at_call }),
 };
 
 /// Lets the power fail between two disk calls, such as a write and its sync. For a dead server these are the calls of

@@ -19,7 +19,7 @@ pub static FAULTS: &[Fault] = &[KILL, KILL_ALL, PAUSE, STOP, CRASH_WITHIN_STEP];
 const KILL: Fault = Fault {
     kind: Some(&PROCESSES),
     rapid: Some(RapidForm { weight: 8, applies_to: always, switches: &[Crashes], inject: rapid_kill }),
-    episode: Some(EpisodeForm { weight: 6, applies_to: always, effect: Effect::Other, inject: episode_kill }),
+    episode: Some(EpisodeForm { weight: 6, applies_to: always, effect: Effect::Ends, inject: episode_kill }),
 };
 
 /// The crash is not [injected](Testbed::inject): the nemesis finds dead servers in the cluster, however they died.
@@ -40,7 +40,7 @@ fn episode_kill(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 const KILL_ALL: Fault = Fault {
     kind: Some(&PROCESSES),
     rapid: Some(RapidForm { weight: 2, applies_to: always, switches: &[Crashes], inject: rapid_kill_all }),
-    episode: Some(EpisodeForm { weight: 3, applies_to: has_links, effect: Effect::Other, inject: episode_kill_all }),
+    episode: Some(EpisodeForm { weight: 3, applies_to: has_links, effect: Effect::Ends, inject: episode_kill_all }),
 };
 
 /// Crashes all servers at once. One of them may stay down, so that the others go on without what it knows.
@@ -83,7 +83,7 @@ pub fn episode_pause(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt
 const STOP: Fault = Fault {
     kind: Some(&STOPS),
     rapid: None,
-    episode: Some(EpisodeForm { weight: 8, applies_to: has_packets, effect: Effect::Other, inject: episode_stop }),
+    episode: Some(EpisodeForm { weight: 8, applies_to: has_packets, effect: Effect::Ends, inject: episode_stop }),
 };
 
 fn episode_stop(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
