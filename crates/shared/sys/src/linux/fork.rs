@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 use std::os::fd::{OwnedFd, RawFd};
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
 use std::time::Duration;
 use std::{fs, io, process, thread};
@@ -40,8 +41,11 @@ pub fn fork_to_exec(streams: [OwnedFd; 3], exec: impl FnOnce() -> io::Result<Inf
     if let ForkResult::Parent { child } = fork()? {
         return Ok(child);
     }
-    let Err(error) = keep_only_streams(&streams).and_then(|()| exec());
-    eprintln!("{error}");
+    // A panic must not unwind into the code of the parent. Its message has been printed by then.
+    let _ = catch_unwind(AssertUnwindSafe(|| {
+        let Err(error) = keep_only_streams(&streams).and_then(|()| exec());
+        eprintln!("{error}");
+    }));
     process::exit(1)
 }
 
@@ -95,9 +99,9 @@ fn lock_periodic_threads() -> MutexGuard<'static, u32> {
 fn expect_one_thread(status: io::Result<Vec<u8>>, periodic_threads: u32) -> io::Result<()> {
     let problem = match status.ok().as_deref().and_then(thread_count) {
         Some(threads) if threads == 1 + periodic_threads => return Ok(()),
-        Some(threads) => format!("it has {threads} threads, and must have one"),
-        // This `unshare` has no effect with one thread, and fails with several. It is the second choice because the
-        // seccomp filters of containers often reject the syscall.
+        Some(threads) => format!("it has {threads} threads, and must have {}", 1 + periodic_threads),
+        // This `unshare` has no effect with one thread, and fails with several, even periodic ones.
+        // It is the second choice because the seccomp filters of containers often reject the syscall.
         None => match unshare(CloneFlags::CLONE_VM) {
             Ok(()) => return Ok(()),
             Err(errno) => format!("it must have one thread, and neither /proc nor unshare ({errno}) confirms that"),
@@ -113,8 +117,6 @@ fn thread_count(status: &[u8]) -> Option<u32> {
 
 #[cfg(test)]
 mod tests {
-    use std::panic::catch_unwind;
-
     use nix::sys::wait::{WaitStatus, waitpid};
     use test_needs::needs;
 
@@ -137,9 +139,13 @@ mod tests {
 
     /// Runs `body` in a process with one thread, which the test harness is not.
     fn with_one_thread(body: fn() -> i32) -> i32 {
-        // SAFETY: Unless the test fails, the child only makes syscalls and allocates, and the C library keeps its
-        // allocator usable across `fork`.
-        exit_code_of(unsafe { nix::unistd::fork() }.unwrap(), body)
+        // Another test must not hold this lock meanwhile.
+        let lock = lock_periodic_threads();
+        // SAFETY: Unless the test fails, the child only makes syscalls, starts threads and allocates, and the C library
+        // keeps these usable across `fork`.
+        let forked = unsafe { nix::unistd::fork() }.unwrap();
+        drop(lock);
+        exit_code_of(forked, body)
     }
 
     fn with_another_thread<T>(body: impl FnOnce() -> T) -> T {
@@ -176,7 +182,7 @@ mod tests {
     fn a_process_with_several_threads_does_not_fork() {
         let error = with_another_thread(fork).unwrap_err().to_string();
         assert!(error.starts_with("cannot fork this process: it has "), "{error}");
-        assert!(error.ends_with(" threads, and must have one"), "{error}");
+        assert!(error.ends_with(" threads, and must have 1"), "{error}");
     }
 
     #[needs(namespaces)]

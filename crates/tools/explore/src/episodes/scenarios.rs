@@ -25,9 +25,9 @@ const BACKLOG_REQUESTS: u64 = 200;
 const MAX_TEARING_REQUESTS: u64 = 200;
 /// The most crashes that aim at such writes. About one in three tears its write.
 const MAX_TEARS: usize = 4;
-/// The syncs in which a follower installs a snapshot: those of its file, of the directory, and of the log.
+/// The steps in which a follower installs a snapshot: it syncs its term, the file, the directory, and the log.
 const CATCH_UP_STEPS: u64 = 4;
-/// The writes that are sent to a leader which cannot commit them. Each blocks a client.
+/// The writes that are sent to a leader which cannot commit them. Each blocks a client, as long as any is free.
 const STUCK_WRITES: u64 = 12;
 
 /// The outline of an episode.
@@ -249,11 +249,8 @@ impl Episode<'_, '_> {
             stage.await_write()?;
             stage.drain()?;
         }
-        let earlier = self.stage.active.len();
+        stage.heal_from(0)?;
         self.take_away(new_leader)?;
-        for _ in 0..earlier {
-            self.stage.heal(0)?;
-        }
         self.serve_under_faults()
     }
 

@@ -113,6 +113,7 @@ impl EpisodeRun<'_> {
             shape: &schedule.cluster,
             kinds,
             compacts: self.calibration.compacts,
+            episodes: 0,
             trigger: None,
             has_role_named_leader: None,
             rng,

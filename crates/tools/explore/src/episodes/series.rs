@@ -26,8 +26,8 @@ pub fn run(stage: &mut Stage<'_>, faults: FaultDeck, seed: u64) -> Result<(), Ha
         episode.strike_once()?;
     }
     for number in 0.. {
-        let turn = seed.wrapping_mul(EPISODES + 1).wrapping_add(number);
-        let scenario = if Some(number) == long_outage_at { &LONG_OUTAGE } else { &SCENARIOS[index_at(turn, &weights)] };
+        let index = scenario_index(seed, episode.stage.episodes, &weights);
+        let scenario = if Some(number) == long_outage_at { &LONG_OUTAGE } else { &SCENARIOS[index] };
         let begin = episode.stage.now();
         // No rest follows the last one, so that the limit for the recovery counts from the end of a fault.
         if number == EPISODES && !is_timed {
@@ -45,12 +45,13 @@ pub fn run(stage: &mut Stage<'_>, faults: FaultDeck, seed: u64) -> Result<(), Ha
     episode.stage.idle_to_end()
 }
 
-/// Returns whose turn it is. Runs are expensive, so any few turns in a row must follow the weights, as random choices do
-/// only in the long run. The multiples of the golden ratio are spread most evenly.
-fn index_at(turn: u64, weights: &[u64]) -> usize {
-    /// Its fractional part, times 2^64.
+/// Returns the scenario of an episode of a seed. Runs are expensive, so any few seeds must follow the weights, as random
+/// choices do only in the long run. The multiples of these irrational numbers are spread evenly.
+fn scenario_index(seed: u64, episode: u64, weights: &[u64]) -> usize {
+    // Their fractional parts, times 2^64.
     const GOLDEN_RATIO: u64 = 0x9e37_79b9_7f4a_7c15;
-    let fraction = turn.wrapping_mul(GOLDEN_RATIO) >> 32;
+    const ROOT_OF_TWO: u64 = 0x6a09_e667_f3bc_c908;
+    let fraction = seed.wrapping_mul(GOLDEN_RATIO).wrapping_add(episode.wrapping_mul(ROOT_OF_TWO)) >> 32;
     let position = (fraction * weights.iter().sum::<u64>()) >> 32;
     let mut end = 0;
     for (index, weight) in weights.iter().enumerate() {
@@ -87,6 +88,7 @@ fn recover(stage: &mut Stage<'_>, episode_begin: Time) -> Result<bool, Halt> {
 /// Injects and heals the faults of one episode.
 fn play(episode: &mut Episode<'_, '_>, scenario: &Scenario) -> Result<(), Halt> {
     let stage = &mut *episode.stage;
+    stage.episodes += 1;
     stage.run.count("episodes");
     stage.run.count(scenario.name);
     let skipped = stage.rng.weighted(&[(3, Some(0)), (1, Some(1)), (1, Some(3)), (11, None)]);
@@ -105,15 +107,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_forty_turns_follow_the_weights() {
+    fn forty_seeds_or_episodes_in_a_row_follow_the_weights() {
         let weights = [20, 0, 12, 6, 2];
         for first in [0, 7, 1_000_003, u64::MAX - 40] {
-            let mut counts = [0_u64; 5];
-            for turn in first..first + 40 {
-                counts[index_at(turn, &weights)] += 1;
+            let (mut of_seeds, mut of_episodes) = ([0_u64; 5], [0_u64; 5]);
+            for number in first..first + 40 {
+                of_seeds[scenario_index(number, 0, &weights)] += 1;
+                of_episodes[scenario_index(1, number, &weights)] += 1;
             }
-            assert_eq!(counts[1], 0);
-            assert!(counts.iter().zip(weights).all(|(count, weight)| count.abs_diff(weight) <= 1), "{counts:?}");
+            for counts in [of_seeds, of_episodes] {
+                assert_eq!(counts[1], 0);
+                assert!(counts.iter().zip(weights).all(|(count, weight)| count.abs_diff(weight) <= 2), "{counts:?}");
+            }
         }
     }
 }

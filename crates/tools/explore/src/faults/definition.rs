@@ -48,7 +48,7 @@ pub struct EpisodeForm {
 pub enum Effect {
     /// It keeps its state, but the others hear nothing from it.
     Silences,
-    /// It ends.
+    /// Its process dies.
     Ends,
     DiskError,
     /// It goes on, and the others may still hear from it.

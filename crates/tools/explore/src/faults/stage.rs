@@ -85,6 +85,8 @@ pub struct Stage<'r> {
     pub compacts: bool,
     /// `None` if the command of `role` has not run.
     pub has_role_named_leader: Option<bool>,
+    /// How many episodes have begun, in all windows.
+    pub episodes: u64,
     pub trigger: Option<EventTrigger>,
     /// Whether the supervisors trap reads, which slows them down.
     pub may_fail_reads: bool,

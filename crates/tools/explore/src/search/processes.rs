@@ -109,14 +109,18 @@ impl ProgramRunner {
     /// Makes such a check the failure of the run, unless it needs the servers that are down.
     fn decide_check_after_refusal(&self, mut outcome: ScheduleOutcome) -> ScheduleOutcome {
         let (None, Some(check)) = (&outcome.failure, outcome.check_after_refusal.take()) else { return outcome };
-        let control = match self.next_run() {
-            Ok(run) => run.run_script(&check.control_plan(&outcome.plan).to_string(), Vec::new()),
-            Err(error) => return error.into(),
-        };
-        if control.has_passed {
-            outcome.failure = Some(check.failure);
-        } else {
-            outcome.gaps.push(Finding::new(Code::CheckAfterRefusal, CHECK_NEEDS_SERVER).into());
+        let drive = |run: RunConfig| run.drive(&mut |run| check.drive_control(run, &outcome.plan), Vec::new());
+        let control = self.next_run().map_or_else(ScheduleOutcome::from, drive);
+        // A command that finds no server has not passed either.
+        let has_missed =
+            control.is_undecided || control.gaps.iter().any(|it| it.command.is_some() && it.gap.is_undecided());
+        match control.failure {
+            _ if self.interruption.early_end().is_some() => {}
+            None if !has_missed => outcome.failure = Some(check.failure),
+            Some(failure) if matches!(failure.cause, FailureCause::Environment | FailureCause::InvalidScript) => {
+                outcome.failure = Some(failure);
+            }
+            _ => outcome.gaps.push(Finding::new(Code::CheckAfterRefusal, CHECK_NEEDS_SERVER).into()),
         }
         outcome
     }
@@ -142,7 +146,8 @@ fn replay(run: RunConfig, plan: &Plan, tail: Option<Span>, observers: Vec<Box<dy
         return run.drive(&mut |run| replay_prefix(run, plan, tail), observers);
     }
     let Replay { failure, check_after_refusal, .. } = run.run_script(&plan.to_string(), observers);
-    ScheduleOutcome { plan: plan.clone(), failure, check_after_refusal, ..Default::default() }
+    let plan = check_after_refusal.as_ref().map(|check| check.executed_part(plan)).unwrap_or_default();
+    ScheduleOutcome { plan, failure, check_after_refusal, ..Default::default() }
 }
 
 /// Collects the commands that would repeat the random stalls of a run, in order.
