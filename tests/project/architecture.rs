@@ -99,6 +99,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
     (
         "thread::sleep",
         &[
+            "crates/shared/sys/src/linux/fork.rs",
             "crates/unmodified/container/src/removal.rs",
             "crates/shared/os/src/platform/posix",
             "crates/main/process/src/listener.rs",
@@ -115,6 +116,7 @@ const NONDETERMINISM: &[(&str, &[&str])] = &[
     (
         "time::Duration",
         &[
+            "crates/shared/sys/src/linux/fork.rs",
             "crates/unmodified/container",
             "crates/tools/debug",
             "crates/shared/os/src/file_lock.rs",

@@ -3,7 +3,6 @@
 //! An `exec`, `expect` or `stabilize` does not tell wrong data from a lack of service. So a control run repeats the
 //! schedule without disk errors, and keeps the refusing servers down from the first fault on. If the check passes there,
 //! their outage does not explain its failure.
-#![cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs refuse to start"))]
 
 use splitbrain_commands::ScriptOutcome;
 use splitbrain_core::base::NodeName;
@@ -17,6 +16,7 @@ use crate::run::live::{LiveRun, RunEnd};
 
 /// A check that has failed while servers refused to start, and that may show either their outage or wrong data.
 #[derive(Clone, Debug)]
+#[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs refuse to start"))]
 pub(crate) struct CheckAfterRefusal {
     pub failure: ScheduleFailure,
     /// The line of the check in the text of the script, from 1.
@@ -38,6 +38,7 @@ impl CheckAfterRefusal {
     }
 
     /// Returns a plan that has run as a script, without the lines after both its faults and the check.
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs refuse to start"))]
     pub fn executed_part(&self, plan: &Plan) -> Plan {
         let end_of_faults = end_of_faults(plan);
         let mut executed = Vec::new();
@@ -53,6 +54,7 @@ impl CheckAfterRefusal {
     }
 
     /// Executes the control run for the lines that have led to the check.
+    #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs refuse to start"))]
     pub fn drive_control(&self, run: &mut LiveRun, executed: &Plan) -> Result<(), RunEnd> {
         let count = |wanted: &Action| executed.actions().filter(|action| *action == wanted).count();
         let is_in_period = count(&Action::BeginPeriod) > count(&Action::EndPeriod);
