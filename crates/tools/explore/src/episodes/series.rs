@@ -110,7 +110,8 @@ mod tests {
     fn forty_seeds_or_episodes_in_a_row_follow_the_weights() {
         let weights = [20, 0, 12, 6, 2];
         for first in [0, 7, 1_000_003, u64::MAX - 40] {
-            let (mut of_seeds, mut of_episodes) = ([0_u64; 5], [0_u64; 5]);
+            let mut of_seeds = [0_u64; 5];
+            let mut of_episodes = [0_u64; 5];
             for number in first..first + 40 {
                 of_seeds[scenario_index(number, 0, &weights)] += 1;
                 of_episodes[scenario_index(1, number, &weights)] += 1;
