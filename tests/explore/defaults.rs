@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use test_needs::needs;
+use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::project::Project;
@@ -66,8 +67,17 @@ fn a_check_after_a_refusal_to_start_counts_unless_it_needs_that_server() {
     assert_eq!(code, Some(0), "{report}");
     assert_eq!(report["gaps"][0]["code"], "check-after-refusal", "{report}");
 
-    let (code, report) = explore("exec s2 \"test -s {data}/kept\"", seed);
-    assert_eq!(code, Some(1), "{report}");
+    let check = "exec s2 \"test -s {data}/kept\"";
+    let forms = [
+        check.to_owned(),
+        format!("par\nexec s2 \"true\"\n{check}\nend"),
+        format!("async kept = {check}"),
+        "nemesis begin\nwait 1ms\nexpect exec s2 \"cat {data}/kept\" == data\nwait 1s\nnemesis end".to_owned(),
+    ];
+    for lines in forms.iter().step_by(one_of(4)) {
+        let (code, report) = explore(lines, seed);
+        assert_eq!(code, Some(1), "{lines}\n{report}");
+    }
 }
 
 #[needs(python3, ptrace)]

@@ -68,6 +68,20 @@ fn a_probe_passes_only_if_the_named_servers_serve_in_time() {
     }
 }
 
+#[test]
+fn a_load_of_writes_has_only_the_final_reads() {
+    for (requests, has_reads) in [("all", true), ("writes", false)] {
+        let project = Project::new();
+        let load = format!("workload register time=1ms\nload 30 requests={requests}\nwait 1s\n");
+        master(&project, "--out run", &format!("cluster servers=3 protocol=raft\nwait 1s\n{load}"), 0);
+        let history = project.read("run/history.jsonl");
+        let events = history.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        let sent: Vec<_> = events.filter(|event| event["workload"]["is_last"] == false).collect();
+        assert!(sent.len() > 10, "{history}");
+        assert_eq!(sent.iter().any(|event| event["f"] == "read"), has_reads, "{history}");
+    }
+}
+
 #[needs(cc, ptrace)]
 #[test]
 #[ignore = "slow"]

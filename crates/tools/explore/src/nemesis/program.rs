@@ -225,7 +225,12 @@ impl ProgramSchedule {
             faults = rapid_faults(&self.cluster, &self.kinds);
         }
         fill_windows(&mut Nemesis::new(testbed, faults), &plan)?;
-        if ends_early { check_tail(run, TAILS[1]) } else { Ok(()) }
+        if !ends_early {
+            return Ok(());
+        }
+        check_tail(run, TAILS[1])?;
+        // If the faults have kept requests from succeeding, only the rest of the workload can test the servers.
+        if run.is_judged() { Err(RunEnd::Abandoned) } else { Ok(()) }
     }
 
     /// Executes the plan with a wait in place of the faults of each slot.
@@ -388,17 +393,18 @@ pub fn replay_prefix(run: &mut LiveRun, plan: &Plan, tail: Span) -> Result<(), R
             run.probe_workload()?;
         }
     }
-    check_tail(run, tail)
+    check_tail(run, tail)?;
+    Err(RunEnd::Abandoned)
 }
 
-/// Checks the responses of a workload for this long, and ends the run without the end of the workload.
+/// Checks the responses of a workload for this long.
 fn check_tail(run: &mut LiveRun, tail: Span) -> Result<(), RunEnd> {
     let until = run.cluster().now() + tail;
     while run.cluster().now() < until && run.runner.judges_workload_so_far() {
         run.wait_until(CHECK_INTERVAL, &mut |_| false)?;
         run.probe_workload()?;
     }
-    Err(RunEnd::Abandoned)
+    Ok(())
 }
 
 #[cfg(test)]

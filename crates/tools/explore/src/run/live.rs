@@ -113,6 +113,11 @@ impl LiveRun {
         }
     }
 
+    /// Returns whether a check has decided with evidence since the faults began.
+    pub(crate) fn is_judged(&self) -> bool {
+        self.runner.judgments() > self.early_judgments
+    }
+
     /// Returns how many commands, requests and typed lines of the load have failed so far.
     #[cfg(feature = "processes")]
     pub(crate) fn failed_load(&self) -> u64 {
