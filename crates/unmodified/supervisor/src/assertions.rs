@@ -52,17 +52,17 @@ impl AssertionFiles {
         self.output.is_some()
     }
 
-    /// Removes the SDK's banner from the stdout of a program that may write only messages there.
-    pub fn remove_banner(&mut self, stdout: &[u8]) -> Vec<u8> {
-        let mut rest = Vec::with_capacity(stdout.len());
+    /// Appends the stdout of a program that may write only messages there to `messages`, without the SDK's banner.
+    pub fn append_without_banner(&mut self, stdout: &[u8], messages: &mut Vec<u8>) {
+        // A step may write hundreds of megabytes, and each copy counts as the node's memory when it is graded.
+        messages.reserve(stdout.len());
         for line in stdout.split_inclusive(|byte| *byte == b'\n') {
             let is_banner = line.trim_ascii_end() == SDK_BANNER.as_bytes();
             self.is_after_banner = is_banner || self.is_after_banner && line == b"\n";
             if !self.is_after_banner {
-                rest.extend(line);
+                messages.extend(line);
             }
         }
-        rest
     }
 
     pub fn add(&mut self, file: Rc<Substitute>) {

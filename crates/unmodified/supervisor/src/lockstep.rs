@@ -146,7 +146,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             loops.chain(stalls).chain(gaps).chain(crashes).chain(supervisor.assertions.take_observations());
         output.events(observations.map(SupervisorEvent::Observed));
         output.bytes.append(&mut partial_line);
-        output.bytes.extend(supervisor.assertions.remove_banner(&supervisor.streams.take_output()?));
+        supervisor.assertions.append_without_banner(&supervisor.streams.take_output()?, &mut output.bytes);
         if supervisor.has_lost_power() {
             output.take_partial_line();
             // The gateway passes on a response that the program has written before the power failed.
