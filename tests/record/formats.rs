@@ -178,7 +178,13 @@ fn assert_sound_history(history: &[Value], trace: &[Value]) {
         let happening = &trace[usize::try_from(line["event"].as_u64().expect("a number")).expect("an index")];
         assert_eq!(happening["event"], line["event"]);
         assert_eq!(happening["at"].as_u64().expect("a time") * 1_000, line["time"]);
-        assert_eq!(happening["node"], line["client"]);
+        // The harness's own clients take no steps, so their requests and responses are only messages.
+        let (client_field, invoked, completed) = match happening["kind"].as_str() {
+            Some("sent") => ("from", "sent", "received"),
+            Some("received") => ("to", "sent", "received"),
+            _ => ("node", "invoked", "completed"),
+        };
+        assert_eq!(happening[client_field], line["client"]);
         if line["type"] == "late" {
             assert_eq!(happening["kind"], "late");
             assert!(spent.contains(&line["process"]), "only of what nobody knew: {line}");
@@ -188,11 +194,11 @@ fn assert_sound_history(history: &[Value], trace: &[Value]) {
         let client = line["client"].to_string();
         match open.remove(&client) {
             None => {
-                assert_eq!((&line["type"], &happening["kind"]), (&"invoke".into(), &"invoked".into()));
+                assert_eq!((&line["type"], &happening["kind"]), (&"invoke".into(), &invoked.into()));
                 open.insert(client, line);
             }
             Some(begin) => {
-                assert_eq!(happening["kind"], "completed");
+                assert_eq!(happening["kind"], completed);
                 assert_ne!(line["type"], "invoke");
                 let common =
                     |line: &Value| [&line["process"], &line["client"], &line["f"], &line["key"]].map(Clone::clone);
