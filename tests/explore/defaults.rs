@@ -64,8 +64,10 @@ fn a_check_after_a_refusal_to_start_counts_unless_it_needs_that_server() {
     let needs_s1 = |seed| (seed, explore("exec s1 \"test ! -e /tmp/had-error\"", seed));
     let (seed, (code, report)) =
         (1..=20).map(needs_s1).find(|(_, (_, report))| report["tried"]["refused_starts"] == 1).unwrap();
-    assert_eq!(code, Some(0), "{report}");
-    assert_eq!(report["gaps"][0]["code"], "check-after-refusal", "{report}");
+    // This schedule is the only one, and has no other check.
+    assert_eq!(code, Some(5), "{report}");
+    assert_eq!(report["tried"]["evidence"]["checks"]["violated"], 0, "{report}");
+    assert!(report["gaps"].as_array().unwrap().iter().any(|gap| gap["code"] == "check-after-refusal"), "{report}");
 
     let check = "exec s2 \"test -s {data}/kept\"";
     let forms = [
@@ -93,5 +95,18 @@ fn a_script_that_a_suite_has_saved_runs_with_its_system() {
         let output =
             golden(&project.master(&["test", "--system", "system.txt", "--scripts", scripts]).output().unwrap());
         assert!(output.starts_with("exit code: 1") && output.contains("1 script: 1 failed"), "{output}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_shutdown_after_a_disk_error_may_sync_and_take_some_seconds() {
+    for (seconds, code) in [(1, 0), (7, 1)] {
+        let server = format!("cd $1; while echo line >> log; do sleep 0.2; done; sleep {seconds}; sync log; exit 1\n");
+        let script = "run \"sh server.sh {data}\" network=ip\ncluster servers=1\nwait 1s\n\
+                      disk s1 full\nwait 500ms\ndisk s1 heal\nwait 10s\n";
+        let project = Project::with_files(&[("server.sh", &server), ("s.txt", script)]);
+        let output = project.master(&["s.txt"]).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{}", golden(&output));
     }
 }

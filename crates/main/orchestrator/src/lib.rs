@@ -46,7 +46,7 @@ mod system_parts;
 pub use clock::ClockError;
 pub use console::{ConsoleOutput, OutputView};
 pub use crash::CrashAtCall;
-pub use disk::{FaultSource, NodeFiles};
+pub use disk::{EXIT_TIME, FaultSource, NodeFiles};
 pub use hosts::{
     Beginning, Cancellation, CommandKind, CommandResult, DiskAnswer, FailureMoment, Host, HostedProcess, HungThread,
     InMemory, Interruption, LineCapture, LiveOutput, LoopDiscovery, NetworkDevice, NodeCommand, NodeStart, OngoingWait,

@@ -47,7 +47,9 @@ pub fn what_never_succeeded(operations: &[Call]) -> NeverSucceeded {
     }
     for kind in failing_kinds(operations, &working) {
         if met_outage(kind, operations, &working) {
-            let reason = format!("every `{kind}` was sent while no request succeeded; let the workload run longer");
+            let reason = format!(
+                "every `{kind}` was sent while no request succeeded at its server; let the workload run longer"
+            );
             never.in_outage.push(reason);
         } else {
             let calls = operations.iter().filter(|call| call.kind() == kind);
@@ -94,8 +96,27 @@ fn met_outage(kind: &str, operations: &[Call], working: &BTreeSet<&str>) -> bool
     let last = operations.iter().rposition(is_of_kind).unwrap_or(first);
     let meanwhile = &operations[first..=last];
     let tried_working_kind = meanwhile.iter().any(|operation| working.contains(operation.kind()));
-    let was_available = meanwhile.iter().any(|operation| was_executed(operation) || is_unsupported(operation));
-    tried_working_kind && !was_available
+    tried_working_kind && !meanwhile.iter().any(is_unsupported) && !met_serving_server(kind, meanwhile, working)
+}
+
+/// Returns whether a server got a request of a kind between two of the `working` kinds that it executed. A success at
+/// another server or time does not show that it could have served: it may have been a follower, or down.
+fn met_serving_server(kind: &str, operations: &[Call], working: &BTreeSet<&str>) -> bool {
+    // The servers that executed their last working request, and whether they have got one of the kind since.
+    let mut serving = BTreeMap::new();
+    for operation in operations {
+        let server = operation.asked();
+        if operation.kind() == kind {
+            serving.entry(server).and_modify(|was_asked| *was_asked = true);
+        } else if was_executed(operation) {
+            if serving.insert(server, false) == Some(true) {
+                return true;
+            }
+        } else if working.contains(operation.kind()) {
+            serving.remove(&server);
+        }
+    }
+    false
 }
 
 /// Reports that none of these calls succeeded, with the first rejection as an example. `what` names the calls.
@@ -183,4 +204,38 @@ pub fn has_only_failed_reads(operations: &[Call]) -> bool {
     };
     let mut reads = operations.iter().filter(is_read).peekable();
     reads.peek().is_some() && !reads.any(Call::shows_state)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use splitbrain_core::base::NodeName;
+
+    use super::*;
+    use crate::history::Moment;
+
+    /// Each word is a server's number, and `w` for a rejected write, `r` for a rejected read, or `R` for a served one.
+    fn blames_servers(words: &str) -> bool {
+        let call = |word: &str| {
+            let (server, kind) = word.split_at(1);
+            let request = json!({"type": if kind == "w" { "write" } else { "read" }, "key": 1});
+            let code = if kind == "R" { ErrorCode::KEY_DOES_NOT_EXIST } else { ErrorCode::TEMPORARILY_UNAVAILABLE };
+            let server = NodeName::server(server.parse().unwrap());
+            let sent = Call::of_message(NodeName::client(1), server, request, Moment::default());
+            Call { outcome: CallOutcome::Refused(code), ..sent }
+        };
+        let rejected = "2w 2r ".repeat(MANY_REQUESTS);
+        let calls: Vec<_> = format!("{rejected} {words} {rejected}").split_whitespace().map(call).collect();
+        let never = what_never_succeeded(&calls);
+        assert_eq!(never.problems.len() + never.in_outage.len(), 1, "{words}");
+        never.in_outage.is_empty()
+    }
+
+    #[test]
+    fn rejected_writes_count_only_at_a_server_that_served_reads_meanwhile() {
+        assert!(blames_servers("1R 1w 1R"));
+        assert!(blames_servers("1R 2r 1w 2w 1R"));
+        assert!(!blames_servers("1R 2w 1R"));
+        assert!(!blames_servers("1R 1w 1r 1R"));
+    }
 }

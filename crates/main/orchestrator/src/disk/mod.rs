@@ -16,7 +16,7 @@ mod slow;
 
 pub use faults::{FaultSource, NodeState};
 pub use files::NodeFiles;
-pub use program::ProgramDisk;
+pub use program::{EXIT_TIME, ProgramDisk};
 pub use slow::DelayedEffect;
 
 use std::collections::{BTreeMap, VecDeque};

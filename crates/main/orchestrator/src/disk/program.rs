@@ -1,5 +1,6 @@
 //! The master's side of the disk of a supervised program. The files and their undo log belong to the supervisor.
 
+use splitbrain_core::base::{Span, Time};
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::wire::program_disk::{
     ActiveDiskFaults, CallFault, DiskCall, DiskModel, DiskOperation, DiskSetup, FailingCalls, KeptChanges,
@@ -7,6 +8,9 @@ use splitbrain_core::wire::program_disk::{
 use splitbrain_core::wording::DiskExitCause;
 
 use crate::disk::{FaultSource, NodeDisk};
+
+/// How long a server may take to exit after an error of its disk. Its shutdown may sync files meanwhile.
+pub const EXIT_TIME: Span = Span::seconds(5);
 
 /// What outlives a supervisor.
 #[derive(Debug, Default)]
@@ -25,6 +29,8 @@ pub struct ProgramDisk {
     pub kept_at_crash: Option<KeptChanges>,
     /// The fault that has last made a call of this incarnation fail.
     pub(super) last_failure: Option<FaultSource>,
+    /// When that call failed.
+    failed_at: Time,
     /// The line of the last fault that has made a call of this incarnation fail, even if the program has recovered.
     pub failed_by_line: Option<usize>,
 }
@@ -66,7 +72,7 @@ impl NodeDisk {
     }
 
     /// Counts a call, and records the effect of the fault that has hit it.
-    pub fn note_call(&mut self, call: &DiskCall) {
+    pub fn note_call(&mut self, call: &DiskCall, now: Time) {
         if let Some(number) = call.number {
             self.program.calls = number;
         }
@@ -80,7 +86,11 @@ impl NodeDisk {
         {
             slow.has_effect = true;
         }
-        if access == DiskAccess::Syncs && self.faults.full.is_none() && self.faults.failing.is_empty() {
+        if matches!(call.fault, Some(CallFault::Full | CallFault::Fail)) {
+            self.program.failed_at = now;
+        }
+        let is_healed = self.faults.full.is_none() && self.faults.failing.is_empty();
+        if access == DiskAccess::Syncs && is_healed && now > self.program.failed_at + EXIT_TIME {
             // The program has recovered, so a later exit has another reason.
             self.program.last_failure = None;
         }

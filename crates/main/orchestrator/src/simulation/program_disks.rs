@@ -132,8 +132,9 @@ impl SimulatedCluster {
         let calls = std::mem::take(&mut supervisor.disk_calls);
         for call in &calls {
             self.record(Event::Node(name, NodeEvent::DiskCall(call)))?;
+            let now = self.now;
             let node = self.node(name);
-            node.disk.note_call(call);
+            node.disk.note_call(call, now);
             if let Some(CrashPoint::AfterCalls(left)) = node.pending_crash.as_mut().map(|crash| &mut crash.point)
                 && call.number.is_some()
             {

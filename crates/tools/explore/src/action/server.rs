@@ -10,13 +10,10 @@ use std::sync::Arc;
 use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
 use splitbrain_core::fault::{ClockFault, DiskAccess, DiskFault};
 use splitbrain_core::wire::program_disk::CrashOutcome;
-use splitbrain_orchestrator::SimulatedCluster;
+use splitbrain_orchestrator::{EXIT_TIME, SimulatedCluster};
 
 use crate::action::selection::SelectedNodes;
 use crate::action::simpler::{fewer_nodes, shorter};
-
-/// How long a server may take to exit after an error of its disk.
-const EXIT_TIME: Span = Span::seconds(5);
 
 /// A fault of a server's process, clock or disk, or the end of one.
 #[derive(Clone, Debug, PartialEq, Eq)]

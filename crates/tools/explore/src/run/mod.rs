@@ -201,7 +201,12 @@ impl RunConfig {
         let steps = runner.events();
         let uses_wall_clock = runner.cluster().goes_by_wall_clock();
         let assertions = runner.cluster().assertions();
-        let is_unjudged = failure.is_none() && runner.judgments() <= early_judgments && !assertions.can_fail();
+        let mut counts = runner.checks().clone();
+        // A check that has failed for lack of a server is no evidence.
+        let excused = if has_refused_start && failure.is_none() { std::mem::take(&mut counts.violated) } else { 0 };
+        counts.undecided += excused;
+        let is_unjudged =
+            failure.is_none() && runner.judgments() <= early_judgments + excused && !assertions.can_fail();
         let is_undecided = runner.gaps().iter().any(leaves_schedule_undecided);
         let mut gaps: Vec<_> = runner.gaps().iter().filter_map(|gap| SearchGap::of_run(gap.clone(), &plan)).collect();
         support.has_idle_disks = has_idle_disks(runner.cluster());
@@ -213,11 +218,8 @@ impl RunConfig {
             gaps.push(Finding::new(Code::NothingToCheck, NOTHING_TO_CHECK).into());
         }
         let unjudged = u64::from(is_unjudged);
-        let evidence = Some(SearchEvidence {
-            checks: runner.checks().clone(),
-            has_assertions: assertions.can_fail(),
-            load: LoadCounts::default(),
-        });
+        let evidence =
+            Some(SearchEvidence { checks: counts, has_assertions: assertions.can_fail(), load: LoadCounts::default() });
         let assertions = assertions.known().filter(|it| it.kind.must_hold_once());
         let assertions =
             assertions.map(|it| (it.message.clone(), AssertionTally { kind: it.kind, schedules: it.has_held.into() }));
