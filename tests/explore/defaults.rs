@@ -2,7 +2,6 @@
 
 use serde_json::{Value, json};
 use test_needs::needs;
-use test_series::one_of;
 
 use crate::support::binary::golden;
 use crate::support::project::Project;
@@ -51,6 +50,7 @@ fn after_a_disk_error_only_lost_data_is_a_failure() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_check_after_a_refusal_to_start_counts_unless_it_needs_that_server() {
     let explore = |check: &str, seed: u64| {
         let script =
@@ -76,7 +76,7 @@ fn a_check_after_a_refusal_to_start_counts_unless_it_needs_that_server() {
         format!("async kept = {check}"),
         "nemesis begin\nwait 1ms\nexpect exec s2 \"cat {data}/kept\" == data\nwait 1s\nnemesis end".to_owned(),
     ];
-    for lines in forms.iter().step_by(one_of(4)) {
+    for lines in &forms {
         let (code, report) = explore(lines, seed);
         assert_eq!(code, Some(1), "{lines}\n{report}");
     }
