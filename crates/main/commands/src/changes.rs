@@ -220,6 +220,7 @@ impl ChangeCollector {
         self.changes.note(match call.fault {
             Some(CallFault::Crash) => format!("{node} crashed at call {}: {call}", call.number.unwrap_or_default()),
             Some(CallFault::Full) => format!("{node} {call} failed (ENOSPC)"),
+            Some(CallFault::Short) => format!("{node} {call} stored only {} B (full)", call.bytes.unwrap_or_default()),
             Some(CallFault::Fail) => format!("{node} {call} failed (EIO)"),
             Some(CallFault::Lie) => format!("{node} {call} saved nothing (lie)"),
             Some(CallFault::WriteBack) => format!("{node} {call} cannot be undone, so everything was written back"),

@@ -136,6 +136,14 @@ pub struct CommandFacts<'c> {
     pub selects_servers: bool,
     /// The part of the system that it describes, if it is `console`.
     pub console_line: Option<ConsoleDescription>,
+    /// The driver that it gives to clients, if it is `driver`.
+    pub driver: Option<&'c [String]>,
+    /// Whether it sends later requests to the drivers, if it is `route`.
+    pub routes_to_drivers: Option<bool>,
+    /// The name of the action that it declares.
+    pub declares_action: Option<&'c str>,
+    /// The name of the action that it performs.
+    pub performs_action: Option<&'c str>,
     /// The words for which it cannot be part of another command, because it must be certain to run.
     pub needs_own_line: Option<&'static str>,
     /// Whether its arguments make it take time, although its phase does not say so.
@@ -218,6 +226,10 @@ pub enum SystemNeed {
     NodeProtocol(&'static str),
     /// The logs of the built-in servers.
     BuiltInLogs,
+    /// An address for each node, which `network=localhost` lacks.
+    OwnAddresses,
+    /// The option `addresses=changing`.
+    ChangingAddresses,
 }
 
 impl SystemNeed {

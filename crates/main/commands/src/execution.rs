@@ -8,7 +8,7 @@ use splitbrain_core::trace::{EventHeader, ScriptEvent};
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::Topic;
-use splitbrain_system::{System, SystemClient, Timekeeper};
+use splitbrain_system::{MemberChange, System, SystemClient, Timekeeper};
 
 use crate::command::Statement;
 use crate::explanation::FaultTarget;
@@ -87,6 +87,9 @@ fn execute_command<T>(
     let facts = statement.action.facts();
     if is_fault && facts.joins.is_none() && (!only_heals(statement) || experiment.faults().last_change.is_some()) {
         experiment.faults_mut().last_change = Some(experiment.cluster().now());
+    }
+    if is_fault && facts.joins.is_none() && facts.performs_action.is_none() && !only_heals(statement) {
+        experiment.faults_mut().has_had_fault = true;
     }
     // Any other command than a wait or a check may make programs print.
     if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {
@@ -254,7 +257,7 @@ pub fn advance_with_timers_ahead(
 fn next_action(experiment: &Experiment) -> Option<Time> {
     let workload_due = experiment.workloads().running.as_ref().and_then(WorkloadRun::next_due);
     let others = [experiment.system().next_due(), experiment.intercepts().next_due(), experiment.restarts().next_due()];
-    others.into_iter().flatten().chain(workload_due).min()
+    others.into_iter().flatten().chain(workload_due).chain(experiment.next_action_step()).min()
 }
 
 /// Returns for how long nothing can happen, after [`advance`] has found nothing to run.
@@ -266,9 +269,10 @@ pub fn idle_time(experiment: &Experiment) -> Span {
     }
 }
 
-/// Continues the faults of `intercept`, and restarts servers. No event may be due, so that no node has an input ahead.
+/// Continues the faults of `intercept` and the actions, and restarts servers. No event may be due, so that no node has an input ahead.
 fn run_timed_actions(experiment: &mut Experiment) -> Result<(), RunError> {
     experiment.continue_call_faults()?;
+    experiment.continue_actions()?;
     if experiment.restarts().next_due().is_some_and(|due| due <= experiment.cluster().now()) {
         experiment.restart_due_servers(experiment.has_active_fault())?;
     }
@@ -430,6 +434,9 @@ pub fn handle_node_exits(experiment: &mut Experiment) -> Result<(), RunError> {
 
 fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunError> {
     let NodeExit { node, unused_faults, unreported_writes, disk_exit, surprise, unexpected_end } = exit;
+    if matches!(experiment.system().change_of(node), Some(MemberChange::Leaving | MemberChange::Removed)) {
+        return experiment.warn_of_unused(unused_faults);
+    }
     if let Some(end) = unexpected_end.filter(|end| experiment.has_restart_policy(node, end)) {
         return experiment.schedule_restart(node, &end, experiment.has_active_fault());
     }

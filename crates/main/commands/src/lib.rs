@@ -64,6 +64,7 @@ pub use command::{
     SystemNeed,
 };
 pub use commands::TABLE;
+pub use commands::action_definitions::{ADD, REMOVE, UPGRADE};
 pub use commands::clusters::clear_seed;
 pub use commands::run::set_threads;
 pub use commands::stalls::ThreadMode;

@@ -21,7 +21,8 @@ pub(super) fn deferred_node(experiment: &Experiment, statement: &Statement) -> O
 /// Refuses a server that is not among the members with which the others have started.
 pub(super) fn check_join(experiment: &Experiment, statement: &Statement) -> Option<Diagnostic> {
     let node = statement.action.facts().joins?;
-    if !node.is_server() || experiment.settings().members.contains(&node) || !has_fixed_members(experiment) {
+    let is_known = experiment.settings().members.contains(&node);
+    if !node.is_server() || is_known || experiment.settings().is_sampled() || !has_fixed_members(experiment) {
         return None;
     }
     let servers = experiment.system().servers();

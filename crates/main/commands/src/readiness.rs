@@ -102,6 +102,9 @@ fn report_unready(experiment: &mut Experiment, server: NodeName, late: &str) -> 
     }
     let problem = readiness.problem(late);
     readiness.awaited = ReadinessSigns::default();
+    if !experiment.system().owes_service(server) {
+        return Ok(());
+    }
     let log = experiment.cluster_mut().log_since_start(server);
     experiment.report_failure(&CommandFailure::NotReady(server, problem, log))
 }

@@ -107,7 +107,8 @@ impl RequestCheck {
         if needs.requests == RequestKinds::Nothing {
             return None;
         }
-        let best = self.best_of_servers();
+        let has_driver = self.system.spec().is_some_and(|spec| spec.driver.is_some());
+        let best = if has_driver { RequestKinds::Any } else { self.best_of_servers() };
         if best < needs.requests && !(needs.client_adapters && self.has_client_adapters()) {
             let has_terminals = self.system.spec().is_some_and(|spec| !spec.consoles.is_empty());
             return Some(refuse_command(statement, has_terminals));
@@ -139,6 +140,9 @@ impl RequestCheck {
     }
 
     fn check_client_nodes(&self, statement: &Statement) -> Option<Diagnostic> {
+        if self.system.spec().is_some_and(|spec| spec.driver.is_some()) {
+            return None;
+        }
         if self.clients.is_empty() {
             let error = Diagnostic::new("`at=clients` needs a client node", statement.place);
             return Some(error.label("no client has joined here").help("add `clients=1` to the `cluster` line"));

@@ -390,7 +390,34 @@ pub fn resolve_targets(
     targets: &[Target],
     eligible: Eligible,
 ) -> Result<Vec<NodeName>, RunError> {
+    let mut nodes = Vec::new();
+    for node in resolve_members(experiment, statement, targets, eligible)? {
+        if !refuse_if_unstarted(experiment, node)? {
+            nodes.push(node);
+        }
+    }
+    Ok(nodes)
+}
+
+/// Does what [`resolve_targets`] does, but also returns a server that is being added and has not started.
+pub fn resolve_members(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    targets: &[Target],
+    eligible: Eligible,
+) -> Result<Vec<NodeName>, RunError> {
     Ok(resolve_roles(experiment, statement, eligible)?.nodes_of_all(targets))
+}
+
+/// Refuses a server that is being added, and has not started. Returns whether it is one.
+pub fn refuse_if_unstarted(experiment: &mut Experiment, node: NodeName) -> Result<bool, RunError> {
+    if !node.is_server() || experiment.cluster().program_of(node).is_some() {
+        return Ok(false);
+    }
+    experiment.note_failure();
+    let message = experiment.render(format_args!("{node} has not started, because `add` has not succeeded yet"));
+    experiment.report_or_expect(Finding::new(Code::NotAMember, message))?;
+    Ok(true)
 }
 
 /// Warns if a command has a random role twice, which reads like two servers.

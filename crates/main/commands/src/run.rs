@@ -429,6 +429,24 @@ impl Runner {
         self.experiment.health_checks().has_failed()
     }
 
+    /// Returns the servers that have joined and have not been removed.
+    #[must_use]
+    pub fn servers(&self) -> Vec<NodeName> {
+        self.experiment.system().servers()
+    }
+
+    /// Returns those of them that checks compare.
+    #[must_use]
+    pub fn replicas(&self) -> Vec<NodeName> {
+        self.experiment.system().replicas()
+    }
+
+    /// Returns whether an action is still repeated in the background.
+    #[must_use]
+    pub fn has_pending_actions(&self) -> bool {
+        !self.experiment.actions().pending.is_empty()
+    }
+
     /// Returns the cluster.
     #[must_use]
     pub fn cluster(&self) -> &SimulatedCluster {

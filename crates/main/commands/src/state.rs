@@ -6,6 +6,7 @@
 //!
 //! Deliberately missing: functions that let time pass. They are in `execution.rs`, a layer above.
 
+mod actions;
 mod active_faults;
 mod conclusions;
 mod console_checks;
@@ -31,9 +32,11 @@ mod service;
 mod stacks;
 mod workload;
 mod workload_console;
+mod workload_servers;
 
 use std::collections::BTreeMap;
 
+pub use actions::{ActionDefinition, ActionTarget, Actions, MEMBER_PLACEHOLDER, PendingAction};
 pub use console_checks::{ConsoleChecks, HeldExit};
 pub use explanations::Explanations;
 pub use findings::GapOutput;
@@ -83,6 +86,7 @@ pub struct Experiment {
     faults: FaultHistory,
     intercepts: Intercepts,
     restarts: PolicyRestarts,
+    actions: Actions,
     health_checks: HealthChecks,
     program_choice: ProgramChoice,
     judge: Judge,
@@ -112,6 +116,8 @@ pub struct FaultHistory {
     pub is_in_period: bool,
     /// When a fault last began or ended.
     pub last_change: Option<Time>,
+    /// Whether there was a fault other than an action.
+    pub has_had_fault: bool,
 }
 
 impl Experiment {
@@ -269,6 +275,14 @@ impl Experiment {
         &mut self.restarts
     }
 
+    pub fn actions(&self) -> &Actions {
+        &self.actions
+    }
+
+    pub fn actions_mut(&mut self) -> &mut Actions {
+        &mut self.actions
+    }
+
     pub fn health_checks(&self) -> &HealthChecks {
         &self.health_checks
     }
@@ -331,8 +345,12 @@ impl Experiment {
             // enough. A server with gaps on its disk still votes. Two majorities may have only this server in common,
             // so a single one is too many.
             Consistency::Consensus => {
-                damaged * 2 >= self.system.members().len()
-                    || self.system.joined_servers().iter().any(|server| self.system.cluster().has_gaps_on_disk(*server))
+                let cluster = self.system.cluster();
+                let servers = self.system.joined_servers();
+                let corrupt = servers.iter().filter(|server| cluster.has_corrupt_files(**server)).count();
+                // A server with corrupt files may refuse to serve, but must not serve wrong data.
+                let may_lose_data = if corrupt > 0 { damaged > 1 } else { damaged * 2 >= self.system.members().len() };
+                may_lose_data || servers.iter().any(|server| cluster.has_gaps_on_disk(*server))
             }
         }
     }

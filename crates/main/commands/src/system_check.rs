@@ -3,24 +3,29 @@
 //! The system is the program of the last `run` line, with the `console` and `role` lines after it. The built-in servers
 //! lack nothing.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::http_request::HttpRequest;
 use splitbrain_core::node_options::ConsoleKind;
 use splitbrain_core::store::Operation;
-use splitbrain_orchestrator::{ConsoleDescription, NodeSpec, PartSource, SystemPart};
+use splitbrain_orchestrator::{ConsoleDescription, NodeSpec, PartSource, ProgramNetwork, SystemPart};
 use splitbrain_protocols::Consistency;
 use splitbrain_script::{Claim, Diagnostic, Nested, Phase, SourceSpan};
 use splitbrain_system::Settings;
 
 use crate::command::{Statement, SystemNeed};
+use crate::commands::TABLE;
+use crate::commands::action_definitions::{ADD, DeclareAction, REMOVE, UPGRADE};
 use crate::commands::console_lines::LineForm;
 use crate::commands::expectations::Expect;
 use crate::commands::workloads::CallServer;
 
 const MANUAL: &str = "see `master help manual system-files`";
+/// The words that begin lines, but are not in the table of commands.
+const RESERVED_WORDS: [&str; 4] = ["may", "param", "repeat", "include"];
+
 /// `MAX_ARG_STRLEN` of Linux with pages of 4 KiB, without the final NUL.
 const MAX_ARGUMENT_BYTES: usize = (1 << 17) - 1;
 
@@ -33,6 +38,9 @@ pub struct SystemCheck {
     has_started: bool,
     is_from_file: bool,
     is_in_block: bool,
+    /// The names of the declared actions.
+    actions: BTreeSet<String>,
+    has_services: bool,
     /// The systems with which servers have started.
     started_systems: Vec<Option<Rc<NodeSpec>>>,
     /// The system with which each client has joined.
@@ -57,6 +65,11 @@ impl SystemCheck {
             if let (Some(description), Some(spec)) = (one.action.facts().console_line, &mut self.spec) {
                 Rc::make_mut(spec).describe_console(description);
             }
+            if let (Some(driver), Some(spec)) = (one.action.facts().driver, &mut self.spec) {
+                Rc::make_mut(spec).describe_driver(driver);
+            }
+            self.actions.extend(one.action.facts().declares_action.map(str::to_owned));
+            self.has_services |= one.action.facts().service.is_some();
             one.action.prepare(&mut joined);
         }
         self.has_started |= !joined.members.is_empty() || !joined.clients.is_empty();
@@ -97,6 +110,9 @@ impl SystemCheck {
         for one in statement.and_nested() {
             let error = self
                 .check_console_line(one)
+                .or_else(|| self.check_driver(one))
+                .or_else(|| self.check_declaration(one))
+                .or_else(|| self.check_action(one))
                 .or_else(|| self.check_size(one))
                 .or_else(|| self.check_setup(one))
                 .or_else(|| self.check_call(one))
@@ -139,6 +155,60 @@ impl SystemCheck {
             );
         }
         None
+    }
+
+    fn check_driver(&self, statement: &Statement) -> Option<Diagnostic> {
+        let facts = statement.action.facts();
+        let spec = self.spec.as_ref()?;
+        if facts.routes_to_drivers == Some(true) && spec.driver.is_none() {
+            let error = Diagnostic::new("this `route` needs a system with a driver", statement.place);
+            let help = "after the `run` line, add `driver \"COMMAND\"`; see `master help manual drivers`";
+            return Some(error.label("no line says how a client uses these servers").help(help));
+        }
+        facts.driver?;
+        let (message, help) = if self.has_started {
+            ("`driver` must follow `run`", "put it after the `run` line that it describes, and before the nodes start")
+        } else if spec.driver.is_some() {
+            ("`driver` is described twice", "remove one of the descriptions")
+        } else if !spec.client.is_empty() {
+            ("clients cannot have both a program and a driver", "remove this line, or the option `client` of `run`")
+        } else {
+            return None;
+        };
+        Some(Diagnostic::new(message, statement.place).help(help))
+    }
+
+    fn check_declaration(&self, statement: &Statement) -> Option<Diagnostic> {
+        let name = statement.action.facts().declares_action?;
+        let is_taken = TABLE.find(name).is_some() || RESERVED_WORDS.contains(&name);
+        if is_taken && ![ADD, REMOVE, UPGRADE].contains(&name) {
+            let error = Diagnostic::new(format!("`{name}` is a command, so it cannot name an action"), statement.place);
+            return Some(error.help("choose another name"));
+        }
+        let has_image = statement.action.downcast::<DeclareAction>()?.has_image();
+        let error = Diagnostic::new("`image` needs servers that run in an image", statement.place);
+        (has_image && self.spec.as_ref()?.image.is_none()).then(|| error.help("give `run` the option `image` too"))
+    }
+
+    /// Refuses an action that no line declares.
+    fn check_action(&self, statement: &Statement) -> Option<Diagnostic> {
+        let name = statement.action.facts().performs_action?;
+        if name == ADD && self.has_services {
+            let error = Diagnostic::new("`add` cannot be used with named services", statement.place);
+            return Some(error.label("their servers are fixed"));
+        }
+        if self.actions.contains(name) {
+            return None;
+        }
+        let (lack, line) = match name {
+            ADD => ("add a server".to_owned(), "add \"COMMAND\" run=\"COMMAND\"".to_owned()),
+            REMOVE => ("remove a server".to_owned(), "remove \"COMMAND\"".to_owned()),
+            UPGRADE => ("be upgraded".to_owned(), "upgrade \"COMMAND\"".to_owned()),
+            _ => (format!("perform `{name}`"), format!("action {name} \"COMMAND\"")),
+        };
+        let message = format!("this `{}` needs a system that can {lack}", statement.typed_name);
+        let help = format!("after the `run` line, add `{line}`; see `master help manual actions`");
+        Some(Diagnostic::new(message, statement.place).label("no line says how these servers do that").help(help))
     }
 
     /// Refuses a cluster of a size that the program does not support.
@@ -267,6 +337,8 @@ fn samples_state(spec: &NodeSpec, need: SystemNeed) -> bool {
         SystemNeed::Nothing
         | SystemNeed::Operations
         | SystemNeed::Promises
+        | SystemNeed::OwnAddresses
+        | SystemNeed::ChangingAddresses
         | SystemNeed::NodeProtocol(_)
         | SystemNeed::BuiltInLogs => false,
     }
@@ -300,6 +372,16 @@ fn refuse_need(spec: &NodeSpec, need: SystemNeed, statement: &Statement) -> Opti
             require_any(&[Store, Chain])
         }
         SystemNeed::Promises => require_any(&[Put, Get, Store, Chain]),
+        SystemNeed::OwnAddresses => {
+            let error = Diagnostic::new(format!("this `{name}` needs nodes with their own addresses"), statement.place);
+            (spec.network == Some(ProgramNetwork::Localhost)).then(|| error.help("use `network=ip` on the `run` line"))
+        }
+        SystemNeed::ChangingAddresses => {
+            let error =
+                Diagnostic::new(format!("this `{name}` needs servers that may change their address"), statement.place);
+            let help = "if they find each other by name, add `addresses=changing` to the `run` line";
+            (!spec.has_changing_addresses).then(|| error.help(help))
+        }
         SystemNeed::BuiltInLogs => {
             let error = Diagnostic::new(format!("this `{name}` needs the built-in servers"), statement.place);
             let help = "to find lost writes, put `crash all` and `restart all` before `verify all`";

@@ -44,6 +44,7 @@ impl DrawnDiskCall {
     pub(super) fn in_words(&self) -> String {
         let fault = self.call.fault.map(|fault| match fault {
             CallFault::Full => "ENOSPC",
+            CallFault::Short => "short",
             CallFault::Fail => "EIO",
             CallFault::Lie => "lie",
             CallFault::Slow => "slow",
@@ -53,7 +54,10 @@ impl DrawnDiskCall {
         let troubles: Vec<_> = self.lost_in.map(|_| "lost").into_iter().chain(fault).collect();
         let troubles = if troubles.is_empty() { String::new() } else { format!(" {}:", troubles.join(", ")) };
         let is_in_vain = self.lost_in.is_some()
-            || self.call.fault.is_some_and(|fault| ![CallFault::Slow, CallFault::WriteBack].contains(&fault));
+            || self
+                .call
+                .fault
+                .is_some_and(|fault| ![CallFault::Short, CallFault::Slow, CallFault::WriteBack].contains(&fault));
         let mark = if is_in_vain { "✗ " } else { "" };
         let number = self.call.number.map(|number| format!(" #{number}")).unwrap_or_default();
         let bytes = self.call.bytes.map(|bytes| format!(", {} B", grouped(bytes))).unwrap_or_default();

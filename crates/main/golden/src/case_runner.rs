@@ -23,7 +23,7 @@ use crate::command_lines::{accept_command, repeating_command, run_command, test_
 use crate::directory::interrupted;
 use crate::divergence::{Divergence, RunPair};
 use crate::evidence::ends_of_logs;
-use crate::excuses::{apply_marks, is_not_offered};
+use crate::excuses::{apply_marks, is_not_offered, why_not_tried};
 use crate::golden_output::GoldenOutput;
 use crate::header::GoldenKind;
 use crate::judge::CaseJudge;
@@ -91,6 +91,9 @@ impl CaseRunner<'_> {
         if let Some(error) = &case.marks.error {
             let differences = vec![GoldenDifference::problem(&case.script, error)];
             return CaseOutcome { differences, ..self.without_run(case, CaseStatus::Mistake) };
+        }
+        if let Some(reason) = why_not_tried(self.suite, case) {
+            return CaseOutcome { reason: Some(reason), ..self.without_run(case, CaseStatus::NotOffered) };
         }
         let result = match &case.marks.search {
             Some(mark) => runs.search(mark),

@@ -84,3 +84,13 @@ fn excuse(outcome: &mut CaseOutcome, status: CaseStatus, reason: String) {
     *outcome =
         CaseOutcome { end: outcome.end, reason: Some(reason), ..CaseOutcome::new(&outcome.case, status, repeat) };
 }
+
+/// Returns why a case is not run, if it is an optional search that was not asked for. Its faults may cause any failure,
+/// so a run could not change the result of the suite.
+pub(super) fn why_not_tried(suite: &Suite, case: &Case) -> Option<String> {
+    if case.marks.search.is_none() || case.marks.optional.is_none() || is_required(case, &suite.required) {
+        return None;
+    }
+    let name = case.script.file_stem().unwrap_or_default().to_string_lossy();
+    Some(visible(&format!("not tried, because a correct store may fail it; if yours must not, pass --require {name}")))
+}

@@ -85,8 +85,8 @@ impl TestMarks {
                 _ => {}
             }
         }
-        if marks.search.is_some() && marks.optional.is_some() {
-            marks.error = Some("a search cannot be optional; narrow it with --faults instead".to_owned());
+        if marks.search.is_some() && marks.optional.as_ref().is_some_and(|codes| !codes.is_empty()) {
+            marks.error = Some("an optional search takes no codes, because it runs only if it is required".to_owned());
         }
         marks
     }

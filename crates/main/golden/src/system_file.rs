@@ -56,7 +56,10 @@ impl SystemFile {
 
     fn is_copied_in(&self, statements: &[Statement]) -> bool {
         let description = |statements: &[Statement]| -> Vec<String> {
-            statements.iter().filter(|it| it.command.describes_system).map(Statement::canonical).collect()
+            // A script may choose its own route.
+            let describes =
+                |it: &&Statement| it.command.describes_system && it.action.facts().routes_to_drivers.is_none();
+            statements.iter().filter(describes).map(Statement::canonical).collect()
         };
         let Ok(source) = Source::from_file(&self.path) else { return false };
         parse(&TABLE, &source).is_ok_and(|system| description(&system.statements) == description(statements))

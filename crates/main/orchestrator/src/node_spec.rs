@@ -46,6 +46,10 @@ pub struct NodeSpec {
     pub outside: Vec<OutsideService>,
     /// How requests reach the program, if they do.
     pub access: Option<Access>,
+    /// The command line of the `driver` line that follows the `run` line.
+    pub driver: Option<Vec<String>>,
+    /// Whether a server may return with a new address.
+    pub has_changing_addresses: bool,
     /// Whether its servers have no compare-and-set.
     pub lacks_cas: bool,
     /// The regular expression for the errors which prove that a request had no effect.
@@ -172,7 +176,7 @@ impl NodeSpec {
             Some(Access::Commands(commands)) => commands.commands().collect(),
             Some(Access::Gateway(..)) | None => Vec::new(),
         };
-        let lists = [&self.words, &self.client, &self.names].into_iter().chain(access_commands);
+        let lists = [&self.words, &self.client, &self.names].into_iter().chain(access_commands).chain(&self.driver);
         let environment_values = self.environment.iter().map(|(_, value)| value);
         lists
             .flatten()

@@ -156,6 +156,18 @@ impl NodeSpec {
         }
     }
 
+    /// Adds a `driver` line. If nothing else takes requests at the servers, the same command is their adapter.
+    pub fn describe_driver(&mut self, words: &[String]) {
+        self.driver = Some(words.to_vec());
+        self.access.get_or_insert_with(|| Access::Adapter(words.to_vec()));
+    }
+
+    /// Returns whether the driver is the only way to send requests.
+    #[must_use]
+    pub fn has_only_driver(&self) -> bool {
+        matches!((&self.access, &self.driver), (Some(Access::Adapter(adapter)), Some(driver)) if adapter == driver)
+    }
+
     /// Returns how the program offers a part, or `None` if it lacks that. A `role` line is not considered.
     #[must_use]
     pub fn source_of(&self, part: SystemPart) -> Option<PartSource<'_>> {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use splitbrain_container::{AdapterCommands, GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, RelayRoute};
-use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of};
+use splitbrain_core::addresses::{FIRST_RELAY, address_of, ipv6_of, next_address};
 use splitbrain_core::base::{NamedServices, NodeName, OutsideService, SystemError};
 use splitbrain_orchestrator::{Servers, fill_in_with_network};
 use splitbrain_os::fixed_modes;
@@ -27,6 +27,10 @@ pub struct HostsFile {
     /// Whether all names stand for `127.0.0.1`.
     pub is_localhost: bool,
     pub path: PathBuf,
+    /// The addresses of the servers that have moved.
+    pub moved: BTreeMap<NodeName, Ipv4Addr>,
+    /// The servers that have been removed from the cluster. Their names still resolve.
+    pub removed: BTreeSet<NodeName>,
     /// What `{servers:PATTERN}` stands for in the `run` line of each server.
     pub peers: BTreeMap<NodeName, ServerPeers>,
 }
@@ -71,7 +75,7 @@ impl HostsFile {
             lines.push("::1 ip6-localhost ip6-loopback\n".to_owned());
         }
         for &node in &self.names {
-            let address = self.address_of()(node);
+            let address = self.address_of(node);
             for name in self.hostnames_of(node) {
                 lines.push(format!("{address} {name}\n"));
                 if self.is_dual {
@@ -112,11 +116,13 @@ impl HostsFile {
     /// Notes that the servers among these nodes, which were added before, start with this command.
     pub fn note_command(&mut self, names: &[NodeName], command: &[String]) {
         let starting = || names.iter().copied().filter(|name| name.is_server());
+        self.removed.retain(|server| !names.contains(server));
+        let members = self.members();
         for server in starting() {
             let peers = self.peers.entry(server).or_default();
             if peers.command != command {
                 peers.command = command.to_vec();
-                peers.servers.extend(self.names.iter().filter(|name| name.is_server()));
+                peers.servers = members.iter().copied().collect();
             }
         }
         for peers in self.peers.values_mut().filter(|peers| peers.command == command) {
@@ -131,7 +137,7 @@ impl HostsFile {
         fill_in_with_network(
             word,
             node,
-            Servers { names: &names, services: &self.services, address_of: self.address_of() },
+            Servers { names: &names, services: &self.services, address_of: &|node| self.address_of(node) },
             data,
         )
     }
@@ -145,11 +151,11 @@ impl HostsFile {
 
     /// Replaces the placeholders in a word of a server, whose directory `{data}` is `data`.
     pub fn fill_in(&self, word: &str, server: NodeName, data: &Path) -> String {
-        let names: Vec<_> = self.names.iter().copied().filter(|name| name.is_server()).collect();
+        let names = self.members();
         fill_in_with_network(
             word,
             server,
-            Servers { names: &names, services: &self.services, address_of: self.address_of() },
+            Servers { names: &names, services: &self.services, address_of: &|node| self.address_of(node) },
             data,
         )
     }
@@ -161,9 +167,24 @@ impl HostsFile {
         servers.map(|server| (server.to_string(), command(*server))).collect()
     }
 
-    /// Returns the function that gives the address for the name of a node.
-    fn address_of(&self) -> fn(NodeName) -> Ipv4Addr {
-        if self.is_localhost { |_| Ipv4Addr::LOCALHOST } else { address_of }
+    /// Returns the address for the name of a node.
+    pub fn address_of(&self, node: NodeName) -> Ipv4Addr {
+        if self.is_localhost {
+            return Ipv4Addr::LOCALHOST;
+        }
+        self.moved.get(&node).copied().unwrap_or_else(|| address_of(node))
+    }
+
+    /// Gives a server its next address, which the file has from its next start on. Returns whether there is one.
+    pub fn move_server(&mut self, server: NodeName) -> bool {
+        let next = next_address(server, self.address_of(server));
+        self.moved.extend(next.map(|address| (server, address)));
+        next.is_some()
+    }
+
+    /// Returns the servers that have not been removed.
+    fn members(&self) -> Vec<NodeName> {
+        self.names.iter().copied().filter(|name| name.is_server() && !self.removed.contains(name)).collect()
     }
 }
 

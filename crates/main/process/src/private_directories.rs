@@ -61,6 +61,8 @@ impl NodeMounts<'_> {
                 project_directory,
                 working_directory,
                 access,
+                driver,
+                lookups: _,
             } = network;
             supervisor_paths.extend([hosts, output_directory]);
             paths.extend(project_directory.iter_mut().chain(working_directory));
@@ -69,7 +71,7 @@ impl NodeMounts<'_> {
                 Some(Access::Commands(commands)) => commands.commands_mut().collect(),
                 Some(Access::Gateway(..)) | None => Vec::new(),
             };
-            for word in commands.into_iter().flatten() {
+            for word in commands.into_iter().chain(driver).flatten() {
                 *word = self.renamed(word);
             }
         }

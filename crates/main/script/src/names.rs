@@ -9,7 +9,7 @@
 
 mod joined_nodes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use splitbrain_core::base::{NamedService, NamedServices, NodeKind, NodeName};
@@ -35,6 +35,10 @@ pub(super) struct KnownNames {
     pub(super) services: NamedServices,
     /// Whether the script has directives, so that each `$name` was replaced, refused or escaped before it is parsed.
     pub(super) has_parameters: bool,
+    /// Whether a line has given clients a driver.
+    pub(super) has_driver: bool,
+    /// The names of the declared actions.
+    pub(super) actions: BTreeSet<String>,
     /// The place of the first use of each name, for each kind of use.
     named: BTreeMap<(NameUse, String), SourceSpan>,
 }
@@ -173,7 +177,8 @@ impl KnownNames {
 
     /// Returns whether a client runs a user's program, or new ones would.
     pub(super) fn has_client_programs(&self) -> bool {
-        self.consoles.clients != LineReader::BuiltIn
+        self.has_driver
+            || self.consoles.clients != LineReader::BuiltIn
             || self.readers.iter().any(|(node, reader)| !node.is_server() && *reader != LineReader::BuiltIn)
     }
 

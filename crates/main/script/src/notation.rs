@@ -9,10 +9,19 @@ use crate::words::SPACES;
 pub(super) const SECTIONS: [&str; 3] = ["cluster", "network", "steps"];
 
 /// The commands that may be top-level keys too, because they describe a system. They are executed before the sections.
-pub(super) const HEADER: [&str; 4] = ["date", RUN, ROLE, CONSOLE];
+pub(super) const HEADER: [&str; 6] = ["date", RUN, ROLE, CONSOLE, DRIVER, ACTION];
 pub(super) const RUN: &str = "run";
 pub(super) const ROLE: &str = "role";
 pub(super) const CONSOLE: &str = "console";
+
+/// The command that gives clients a program for their operations.
+pub(super) const DRIVER: &str = "driver";
+
+/// The command that declares an action.
+pub(super) const ACTION: &str = "action";
+
+/// The commands of the header that a system may have several of.
+pub(super) const REPEATED_IN_HEADER: [&str; 2] = [CONSOLE, ACTION];
 
 /// An example of a script in YAML with all sections.
 pub const SKELETON: &str = "cluster: {servers: 3, clients: 1}\n\

@@ -6,6 +6,7 @@
 //!
 //! A line may have a command nested in another one (`async a = put 2 x 1`), and lines may form a block (`par`, `end`).
 
+mod actions;
 mod console;
 mod definitions;
 mod guesses;
@@ -399,6 +400,7 @@ impl<A> LineParser<A> {
             self.has_defined = true;
         }
         self.known.note_readers(&new_names);
+        self.note_declaration(command, &arguments);
         self.note_settings(command, *line, &keys);
         match outer {
             None => {

@@ -71,6 +71,8 @@ pub(super) struct FoundCommand<A: 'static> {
     pub(super) console: Option<ConsoleForm>,
     /// The byte after the name, which has one or two words.
     pub(super) end: usize,
+    /// Whether the line leaves the name of the command out, and begins with its first argument.
+    pub(super) is_implied: bool,
 }
 
 impl<A> Entry<A> {
@@ -111,7 +113,7 @@ impl<A> Table<A> {
     /// Returns the command with this name or alias. `end` is the byte after the name in its line.
     pub(super) fn entry(&'static self, name: &str, end: usize) -> Option<FoundCommand<A>> {
         let (typed_name, index) = self.names.get_key_value(name)?;
-        Some(FoundCommand { entry: &self.entries[*index], typed_name, console: None, end })
+        Some(FoundCommand { entry: &self.entries[*index], typed_name, console: None, end, is_implied: false })
     }
 
     /// Returns the descriptions of all commands.

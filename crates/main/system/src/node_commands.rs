@@ -138,13 +138,14 @@ impl NodeCommands {
         &mut self,
         cluster: &mut SimulatedCluster,
         node: NodeName,
+        subject: NodeName,
         CommandSpec { words, kind, limit }: CommandSpec<'_>,
     ) -> Result<Option<CommandTicket>, RunError> {
         // Placeholders stay in the record, because `{data}` is another directory in each run.
         let text = words.join(" ");
         let round = self.rounds.max(1).to_string();
         let words: Vec<_> =
-            words.iter().map(|word| cluster.fill_in(&word.replace(ROUND_PLACEHOLDER, &round), node)).collect();
+            words.iter().map(|word| cluster.fill_in(&word.replace(ROUND_PLACEHOLDER, &round), subject)).collect();
         let number = self.started + 1;
         if cluster.capabilities(node).network {
             cluster.record(Event::Node(node, NodeEvent::CommandStarted { number, text: &text }))?;

@@ -48,7 +48,9 @@ impl System {
         runs(server) && self.replicas().into_iter().filter(is_reached).count() >= self.majority()
     }
 
-    pub(crate) fn are_of_one_service(&self, one: NodeName, other: NodeName) -> bool {
+    /// Returns whether two servers belong to the same named service, or both to none.
+    #[must_use]
+    pub fn are_of_one_service(&self, one: NodeName, other: NodeName) -> bool {
         let service_of = |server| self.settings.services.of(server).map(|service| &service.name);
         service_of(one) == service_of(other)
     }

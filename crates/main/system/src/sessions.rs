@@ -8,6 +8,8 @@
 //! After a fault, a server may pass a write on to a leader that it can no longer reach, and the result would stay
 //! unknown. So a client that can reach a majority first reads the key, until it finds a server that serves.
 //!
+//! A client with a driver does none of this. It hands each operation to its driver, once.
+//!
 //! Deliberately missing: session guarantees, which need the help of servers.
 
 mod attempts;
@@ -20,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
-use splitbrain_orchestrator::{OperationId, PartSource, RunError, SimulatedCluster, StartKind, SystemPart};
+use splitbrain_orchestrator::{NodeSpec, OperationId, PartSource, RunError, SimulatedCluster, StartKind, SystemPart};
 use splitbrain_protocols::Consistency;
 
 use crate::system::System;
@@ -60,6 +62,8 @@ pub struct Sessions {
     /// The incarnation of each node that has finished with those lines.
     ready_consoles: BTreeMap<NodeName, Option<Incarnation>>,
     console_requests: Vec<OpenRequest>,
+    /// For each client with a driver, the caller that hands over its operations.
+    driver_callers: BTreeMap<NodeName, NodeName>,
 }
 
 /// One operation of a client.
@@ -79,6 +83,8 @@ struct Session {
     has_got_error: bool,
     /// The only server that is asked, and only once. The client learns nothing from such an operation.
     directed_at: Option<NodeName>,
+    /// Whether the driver of its client performs it.
+    uses_driver: bool,
 }
 
 impl Sessions {
@@ -209,7 +215,10 @@ impl System {
         let now = self.cluster.now();
         let probe_time = Span(self.settings.operation_limit().0 / 2);
         let directed_at = self.sessions.directed_operations.remove(&client);
-        let probe_until = (directed_at.is_none() && self.needs_probe(client, &operation)).then_some(now + probe_time);
+        let has_only_driver = self.cluster.spec_of(client).is_some_and(NodeSpec::has_only_driver);
+        let uses_driver = self.uses_driver(client) && (directed_at.is_none() || has_only_driver);
+        let needs_probe = directed_at.is_none() && !uses_driver && self.needs_probe(client, &operation);
+        let probe_until = needs_probe.then_some(now + probe_time);
         let session = Session {
             id,
             operation,
@@ -221,6 +230,7 @@ impl System {
             last_error: None,
             has_got_error: false,
             directed_at,
+            uses_driver,
         };
         self.sessions.open.insert(client, session);
         Ok(())
@@ -269,14 +279,14 @@ impl System {
                 return Progress::Acted;
             }
             AttemptEnd::Answered(completion) => return Progress::Ended(completion),
-            AttemptEnd::Unknown(reason) if !is_probe && !session.is_read() => {
+            AttemptEnd::Unknown(reason) if !is_probe && (!session.is_read() || session.uses_driver) => {
                 let text = self.render(format_args!("{node}: {reason}"));
                 self.sessions.indefinite_errors.push(session.client());
                 return Progress::Ended(session.error(ErrorCode::TIMEOUT, text));
             }
             AttemptEnd::Unknown(reason) | AttemptEnd::Refused(reason) => reason,
         };
-        if session.directed_at.is_some() {
+        if session.directed_at.is_some() || session.uses_driver {
             return Progress::Ended(session.error(ErrorCode::TEMPORARILY_UNAVAILABLE, reason));
         }
         session.attempt = None;
@@ -320,6 +330,7 @@ impl System {
         let limit = self.settings.operation_limit();
         let mut text = match self.sessions.dialogs.describe_unanswered(*node, *number, limit) {
             Some(description) => self.render(format_args!("{node} {description}")),
+            None if session.uses_driver => format!("the driver of {node} did not respond"),
             None => self.render(format_args!("{node} did not respond")),
         };
         if let Some(error) = &session.last_error {
@@ -342,7 +353,7 @@ impl System {
     fn nodes_to_ask(&self, session: &Session) -> Vec<NodeName> {
         let client = session.client();
         let part = SystemPart::of(&session.operation);
-        if self.has_client_console(client, part) {
+        if session.uses_driver || self.has_client_console(client, part) {
             return vec![client];
         }
         if let Some(server) = session.directed_at {
@@ -363,6 +374,13 @@ impl System {
         }
         let description = self.sessions.dialogs.describe_unmatched(node)?;
         Some(self.render(format_args!("{node} {description}")))
+    }
+
+    /// Returns whether a client has a driver, and the script sends requests to that.
+    #[must_use]
+    pub fn uses_driver(&self, client: NodeName) -> bool {
+        let has_driver = self.cluster.spec_of(client).is_some_and(|spec| spec.driver.is_some());
+        has_driver && !client.is_server() && !self.settings.bypasses_drivers
     }
 
     /// Returns whether an operation is typed at the program of its client.

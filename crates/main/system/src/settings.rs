@@ -44,6 +44,8 @@ pub struct Settings {
     pub clients: BTreeSet<NodeName>,
     /// The services that the script names. At the prompt, those of later commands are not known yet.
     pub services: NamedServices,
+    /// Whether requests go to the servers although clients have a driver.
+    pub bypasses_drivers: bool,
     /// The keys of the script that the keys of probes must avoid.
     probe_like_keys: BTreeSet<String>,
     /// Whether the run will be checked, so that evidence must be collected from the beginning.
@@ -52,6 +54,8 @@ pub struct Settings {
     pub compares_outputs: bool,
     /// Whether the script has `console` lines, which are typed at programs while time passes.
     pub has_console_lines: bool,
+    /// Whether the script has a `driver` line.
+    pub has_driver_line: bool,
     /// Whether a command counts messages, so that they must be counted from the beginning.
     pub counts_messages: bool,
     /// Whether a command counts messages since an operation, so that each `async` must keep the counts.
@@ -70,7 +74,7 @@ pub struct Settings {
     pub has_wipe_command: bool,
     /// Whether a command needs the calls between programs, so that connections must be followed from their beginning.
     pub follows_calls: bool,
-    /// Whether a command can make reads fail, so that supervisors must intercept them.
+    /// Whether a command can make reads fail or slow, so that supervisors must intercept them.
     pub may_fail_reads: bool,
     /// The `crash S at call N` commands that the cluster does not know yet.
     pub crashes_at_calls: Vec<CrashAtCall>,

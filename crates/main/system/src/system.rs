@@ -2,7 +2,7 @@
 //!
 //! Deliberately missing: anything that lets time pass. That needs a `SystemClient`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use splitbrain_core::base::{NodeName, Time};
@@ -14,6 +14,7 @@ use splitbrain_protocols::Consistency;
 use crate::client_links::ClientLinks;
 use crate::dump_facts::DumpFacts;
 use crate::evidence::Evidence;
+use crate::members::MemberChange;
 use crate::node_commands::{CommandSpec, CommandTicket, NodeCommands};
 use crate::operations::PendingOperations;
 use crate::sessions::Sessions;
@@ -24,8 +25,10 @@ use crate::settings::Settings;
 pub struct System {
     pub(crate) cluster: SimulatedCluster,
     pub(crate) settings: Settings,
-    /// All servers that ever joined, dead ones too.
+    /// The servers that have joined and have not been removed, dead ones too.
     pub(crate) servers: BTreeSet<NodeName>,
+    /// The servers that are not, or not certainly, members.
+    pub(crate) changes: BTreeMap<NodeName, MemberChange>,
     pub(crate) client_links: ClientLinks,
     pub(crate) operations: PendingOperations,
     pub(crate) sessions: Sessions,
@@ -152,6 +155,7 @@ impl System {
 impl System {
     /// Adds a server, which need not have started yet. Returns whether it is new.
     pub fn add_server(&mut self, server: NodeName) -> bool {
+        self.changes.retain(|other, change| *other != server || *change != MemberChange::Removed);
         self.servers.insert(server)
     }
 
@@ -165,12 +169,12 @@ impl System {
         self.sessions.note_start(node, self.cluster.incarnation(node))
     }
 
-    /// Returns all servers that ever joined, without a copy.
+    /// Returns the servers that have joined and have not been removed, without a copy.
     pub fn joined_servers(&self) -> &BTreeSet<NodeName> {
         &self.servers
     }
 
-    /// Returns all servers that ever joined, in ascending order.
+    /// Returns the servers that have joined and have not been removed, in ascending order.
     pub fn servers(&self) -> Vec<NodeName> {
         self.servers.iter().copied().collect()
     }
@@ -188,20 +192,6 @@ impl System {
     /// Returns the consistency model of servers that start from now on.
     pub fn consistency(&self) -> Consistency {
         self.settings.server_program.consistency()
-    }
-
-    /// Returns the members that a node is told about when it starts. Under consensus the membership is fixed: it
-    /// includes servers that the script starts later, which count as down until then.
-    pub fn members(&self) -> Vec<NodeName> {
-        self.members_under(self.consistency())
-    }
-
-    /// Returns the members under a consistency model.
-    pub fn members_under(&self, consistency: Consistency) -> Vec<NodeName> {
-        match consistency {
-            Consistency::Eventual => self.servers(),
-            Consistency::Consensus => self.settings.members.iter().copied().collect(),
-        }
     }
 
     /// Returns the servers that a client may use. Under consensus, the first is the one that the client asks first.
@@ -245,7 +235,17 @@ impl System {
 
     /// Starts a command at a live node. Returns `None` if the node has no network of its own.
     pub fn start_command(&mut self, node: NodeName, spec: CommandSpec<'_>) -> Result<Option<CommandTicket>, RunError> {
-        self.node_commands.start(&mut self.cluster, node, spec)
+        self.start_command_about(node, node, spec)
+    }
+
+    /// Does the same, but the placeholders in the command refer to `subject`.
+    pub fn start_command_about(
+        &mut self,
+        node: NodeName,
+        subject: NodeName,
+        spec: CommandSpec<'_>,
+    ) -> Result<Option<CommandTicket>, RunError> {
+        self.node_commands.start(&mut self.cluster, node, subject, spec)
     }
 
     /// Notes which commands have ended, and ends those that take too long. Returns whether there were any.

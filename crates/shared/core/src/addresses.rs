@@ -4,6 +4,7 @@
 
 use std::borrow::Cow;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::ops::RangeInclusive;
 
 use crate::base::{NodeKind, NodeName};
 use crate::ip::{IpPacket, IpProtocol};
@@ -17,8 +18,11 @@ pub const SHARED_ADDRESS: Ipv4Addr = Ipv4Addr::new(172, 16, 0, 1);
 
 /// The kinds of nodes, and the subnet of `10.0.0.0/8` for each.
 const SUBNETS: [(NodeKind, u32); 3] = [(NodeKind::Server, 0), (NodeKind::Client, 1), (NodeKind::Node, 2)];
-/// The subnet of the kinds that send no packets.
-const UNUSED_SUBNET: u32 = 3;
+/// The subnet of the name server, of servers that have moved, and of the kinds that send no packets.
+const SPARE_SUBNET: u32 = 3;
+
+/// The second bytes of the addresses that a server gets when it moves, in turn. They are in the spare subnet.
+const MOVED_BLOCKS: RangeInclusive<u8> = 193..=254;
 
 /// The network `10.0.0.0/8`.
 const NETWORK: u32 = 10 << 24;
@@ -34,10 +38,30 @@ const PREFIX: [u8; 12] = [0xfd, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 pub fn address_of(name: NodeName) -> Ipv4Addr {
     let subnet = match SUBNETS.iter().find(|(kind, _)| *kind == name.kind) {
         Some((_, subnet)) => *subnet,
-        None => UNUSED_SUBNET,
+        None => SPARE_SUBNET,
     };
     let host = name.number & LAST_NUMBER;
     Ipv4Addr::from_bits(NETWORK | (subnet << KIND_BIT) | host)
+}
+
+/// Returns the address that follows the present one of a node: `10.193.0.1` after `10.0.0.1`, and then `10.194.0.1`.
+/// Returns `None` unless the node is one of s0 to s65535.
+#[must_use]
+pub fn next_address(node: NodeName, present: Ipv4Addr) -> Option<Ipv4Addr> {
+    if node.kind != NodeKind::Server {
+        return None;
+    }
+    let [high, low] = u16::try_from(node.number).ok()?.to_be_bytes();
+    let next = present.octets()[1] + 1;
+    let block = if MOVED_BLOCKS.contains(&next) { next } else { *MOVED_BLOCKS.start() };
+    Some(Ipv4Addr::new(10, block, high, low))
+}
+
+/// Returns whether this is the address of a server that has moved.
+#[must_use]
+pub fn is_moved(address: Ipv4Addr) -> bool {
+    let [network, block, ..] = address.octets();
+    network == 10 && MOVED_BLOCKS.contains(&block)
 }
 
 /// Returns the IPv6 address that belongs to an IPv4 address: `fd00::10.0.0.1` for `10.0.0.1`.
@@ -56,9 +80,13 @@ fn ipv4_of(address: Ipv6Addr) -> Option<Ipv4Addr> {
     octets.starts_with(&PREFIX).then(|| Ipv4Addr::new(a, b, c, d))
 }
 
-/// Returns the node with this address.
+/// Returns the node that has or had this address.
 #[must_use]
 pub fn node_at(address: Ipv4Addr) -> Option<NodeName> {
+    if is_moved(address) {
+        let [.., high, low] = address.octets();
+        return Some(NodeName::server(u16::from_be_bytes([high, low]).into()));
+    }
     let bits = address.to_bits();
     let prefix = bits & (u32::MAX << KIND_BIT);
     let (kind, _) = SUBNETS.iter().find(|(_, subnet)| prefix == NETWORK | (subnet << KIND_BIT))?;

@@ -21,6 +21,10 @@ pub enum Access<A = Vec<String>> {
 /// The field of a request that names its server, if the adapter runs at a client node.
 pub const SERVER_FIELD: &str = "adapter_server";
 
+/// The field that says for how many microseconds an adapter may owe a reply before this request replaces it. Without
+/// the field, that is 0.
+pub const PATIENCE_FIELD: &str = "adapter_patience_us";
+
 /// The field that marks a request of `put`, `get` or `cas`. Its keys and values are texts, which servers keep unchanged.
 pub const TEXT_FIELD: &str = "as_text";
 

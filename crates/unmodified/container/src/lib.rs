@@ -57,7 +57,7 @@ pub use marked_links::{
     link_entries, link_entries_of_copy, link_to_original, original_of_link, original_of_target, target_in_copy,
 };
 pub use mirror::Mirror;
-pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet};
+pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet, refuse_packet};
 pub use node_namespaces::{DeviceConfig, ImageMounts, NodeNamespaces, REFUSED, RelayRoute};
 pub use node_user::{HOME_FOLDER, NodeUser};
 pub use own_files::{OwnFiles, OwnTree, TreeKind};

@@ -31,13 +31,28 @@ const TIME_TO_LIVE: u32 = 60;
 /// Returns the packet that answers this one, if it is a question for the name server. The file `hosts` has the names.
 #[must_use]
 pub fn answer_packet(packet: &[u8], hosts: &Path) -> Option<Vec<u8>> {
+    // Without a readable file no name is known, and the program gets that response instead of a timeout.
+    respond(packet, |message| answer(message, &fs::read_to_string(hosts).unwrap_or_default()))
+}
+
+/// Returns the packet that reports a temporary failure, if this one is a question for the name server.
+#[must_use]
+pub fn refuse_packet(packet: &[u8]) -> Option<Vec<u8>> {
+    respond(packet, |message| {
+        let without_names = answer(message, "")?;
+        let mut reply = Packet::parse(&without_names).ok()?;
+        *reply.rcode_mut() = RCODE::ServerFailure;
+        reply.build_bytes_vec_compressed().ok()
+    })
+}
+
+fn respond(packet: &[u8], response_to: impl FnOnce(&[u8]) -> Option<Vec<u8>>) -> Option<Vec<u8>> {
     let packet = IpPacket::parse(packet)?;
     let (source_port, destination_port) = packet.ports()?;
     if packet.destination != NAME_SERVER || destination_port != PORT {
         return None;
     }
-    // Without a readable file no name is known, and the program gets that response instead of a timeout.
-    let response = answer(packet.datagram()?, &fs::read_to_string(hosts).unwrap_or_default())?;
+    let response = response_to(packet.datagram()?)?;
     Some(udp_packet((NAME_SERVER, PORT).into(), (packet.source, source_port).into(), Marks::default(), &response))
 }
 

@@ -7,6 +7,7 @@ use std::os::fd::RawFd;
 use serde::{Deserialize, Serialize};
 use splitbrain_core::addresses::SHARED_ADDRESS;
 use splitbrain_core::base::{NamedServices, NodeDate, NodeName, Time};
+use splitbrain_core::fault::LookupFault;
 use splitbrain_core::gateway::Access;
 use splitbrain_core::node_options::{NodeOptions, UserIds};
 use splitbrain_core::wire::loops::KnownLoop;
@@ -99,6 +100,10 @@ pub struct NetworkConfig {
     pub working_directory: Option<RawPath>,
     /// How requests of workloads reach the program.
     pub access: Option<Access<AdapterCommands>>,
+    /// The command line of a client's driver.
+    pub driver: Option<Vec<String>>,
+    /// What happens to lookups at the start.
+    pub lookups: LookupFault,
 }
 
 /// The command line of the adapter for each server, by the server's name.

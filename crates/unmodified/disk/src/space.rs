@@ -43,16 +43,21 @@ pub enum SpaceChange {
 }
 
 impl Space {
-    /// Returns whether a change needs space that the file does not have. An append does so even within the last page,
-    /// unless that is reserved. Otherwise a full disk would miss most small logs.
-    #[must_use]
+    /// Returns whether a change needs space that the file does not have. The rest of its last page is its own.
     pub fn is_needed_for(&self, change: &SpaceChange, file: &Path, metadata: &Metadata) -> bool {
         let (SpaceChange::Fill(range) | SpaceChange::Reserve(range)) = change else { return false };
         let length = metadata.len();
-        let Some(space) = self.0.get(&HostInode::of(metadata)) else { return range.end > length };
+        let allocated = length.next_multiple_of(PAGE_BYTES);
+        let Some(space) = self.0.get(&HostInode::of(metadata)) else { return range.end > allocated };
         let inside = overlap(&pages_around(range), &(0..length));
-        !space.reserved.covers(&(range.start.max(length)..range.end))
+        !space.reserved.covers(&(range.start.max(allocated)..range.end))
             || space.holes.runs_at(&inside).iter().any(|hole| has_page_of_zeros(file, overlap(hole, &inside)))
+    }
+
+    /// Returns how many bytes of a write fit on a full disk. Linux stops at the first page that needs space.
+    pub fn fitting_bytes(&self, write: Range<u64>, file: &Path, metadata: &Metadata) -> u64 {
+        let fits = |part: &Range<u64>| !self.is_needed_for(&SpaceChange::Fill(part.clone()), file, metadata);
+        split(write, PAGE_BYTES).take_while(fits).map(|part| part.end - part.start).sum()
     }
 
     /// Notes a change that has succeeded. `before` is the earlier state of the file.

@@ -388,6 +388,19 @@ impl Timeval {
 }
 
 impl Iovec {
+    /// Returns the buffers that hold the first `length` bytes.
+    pub fn prefix(buffers: &[Self], mut length: u64) -> Vec<Self> {
+        let mut prefix = Vec::new();
+        for buffer in buffers {
+            let iov_len = buffer.iov_len.min(length);
+            length -= iov_len;
+            if iov_len > 0 {
+                prefix.push(Self { iov_base: buffer.iov_base, iov_len });
+            }
+        }
+        prefix
+    }
+
     /// Saturates, since a program may pass any lengths.
     pub fn total_length(iovecs: &[Self]) -> u64 {
         iovecs.iter().fold(0, |sum, iovec| sum.saturating_add(iovec.iov_len))

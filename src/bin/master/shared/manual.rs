@@ -30,8 +30,8 @@ const PARTS: [(&str, &[Page]); 7] = [
     (
         "Test your programs",
         pages!("programs":
-            "system-files" "servers" "networking" "disks" "virtual-time" "workloads" "images" "existing-tests"
-            "assertions" "library"),
+            "system-files" "servers" "networking" "disks" "virtual-time" "workloads" "actions" "drivers" "images"
+            "existing-tests" "assertions" "library"),
     ),
     (
         "Find bugs",

@@ -16,11 +16,12 @@ use crate::state::Experiment;
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 arguments! {
-    /// `disk SERVERS FAULT [in "FILE"] [lookahead=off]`
+    /// `disk SERVERS FAULT [in "FILE"] [calls=CALLS] [lookahead=off]`
     pub struct Disk {
         servers: Servers,
         fault: DiskAction,
         file: Option<Text> => behind("in"),
+        calls: Option<DiskAccessChoice> => key_and_name("calls", "CALLS"),
         lookahead: Option<NoLookahead> => key_and_name("lookahead", "LOOKAHEAD"),
     }
 }
@@ -55,6 +56,7 @@ impl Choices for DiskAction {
             Choice::word("lie", Self::Fault(DiskFault::Lie)),
             Choice::word("torn", Self::Fault(DiskFault::Torn)),
             Choice::with::<Number>("flip", "OFFSET", |offset| Self::Fault(DiskFault::Flip { offset })),
+            Choice::with::<Number>("truncate", "LENGTH", |length| Self::Fault(DiskFault::Truncate { length })),
             Choice::word("full", Self::Fault(DiskFault::Full)),
             Choice::with::<Duration>("slow", "TIME", |by| Self::Fault(DiskFault::Slow { by })),
             Choice::with::<DiskAccessChoice>("fail", "CALLS", |access| Self::Fault(DiskFault::Fail(access))),
@@ -80,9 +82,12 @@ impl Command for Disk {
                       `slow` and `fail` faults. A `torn` fault applies only to the next crash. The others persist across \
                       restarts until they are cleared. See `master help manual faults`. For a program under the \
                       supervisor, the faults act on the syscalls in its data directory. `torn` then lets the seed choose \
-                      what survives, `full` returns ENOSPC, and `slow` blocks only the thread that syncs. `fail` is only \
-                      for such programs: writes, syncs or reads return EIO. `in` selects the file for `flip`, or the \
-                      files for `fail`, by a path in the data directory that may contain `*`. `sync` is no fault, and \
+                      what survives, `full` stores what fits into the pages that a file has and then returns ENOSPC, \
+                      and `slow` blocks only the thread that syncs. Three faults are only for such programs. `fail`: \
+                      writes, syncs or reads return EIO. `slow` with `calls=reads` or `calls=writes`: each such call \
+                      takes TIME. `truncate`: a file of a dead server keeps only LENGTH bytes. `in` selects the file for \
+                      `flip` or `truncate`, or the files for `fail`, by a path in the data directory that may contain \
+                      `*`. `sync` is no fault, and \
                       only for such programs: it makes all that they have written durable, such as an installation. See \
                       `master help manual disks`. `slow` affects timeouts as `delay` does, which explains `lookahead`.",
             example: "disk s1 slow 50ms",
@@ -103,10 +108,11 @@ impl Command for Disk {
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         self.note_delay(experiment.settings_mut());
         let Some(fault) = self.injected() else { return self.sync(experiment, statement) };
+        let needs_dead_server = matches!(fault, DiskFault::Wipe | DiskFault::Truncate { .. });
         let eligible: Eligible =
-            if fault == DiskFault::Wipe { |cluster, server| !cluster.runs_program(server) } else { |_, _| true };
+            if needs_dead_server { |cluster, server| !cluster.runs_program(server) } else { |_, _| true };
         for server in resolve_targets(experiment, statement, &self.servers, eligible)? {
-            if fault == DiskFault::Wipe && experiment.cluster().runs_program(server) {
+            if needs_dead_server && experiment.cluster().runs_program(server) {
                 experiment.refuse(&RunWarning::StillAlive(server))?;
             } else if let Some(failure) = self.obstacle(experiment.cluster(), server) {
                 experiment.report_failure(&failure)?;
@@ -128,25 +134,35 @@ impl Command for Disk {
                 experiment.warn_of_unused(unused)?;
             }
         }
+        experiment.update_workload_servers();
         Ok(())
     }
 
     fn prepare(&self, settings: &mut Settings) {
         settings.wants_disks |= self.injected() != Some(DiskFault::Wipe);
         settings.has_wipe_command |= self.injected() == Some(DiskFault::Wipe);
-        settings.may_fail_reads |= self.injected() == Some(DiskFault::Fail(DiskAccess::Reads));
+        settings.may_fail_reads |=
+            self.injected() == Some(DiskFault::Fail(DiskAccess::Reads)) || self.calls == Some(DiskAccess::Reads);
         if self.lookahead.is_none() && settings.timeout.is_none() {
             self.note_delay(settings);
         }
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
-        if self.lookahead.is_some() && !matches!(self.injected(), Some(DiskFault::Slow { .. })) {
-            return Some(Diagnostic::new("`lookahead` applies only to the fault `slow`", place).help("remove it"));
+        let is_slow = matches!(self.fault, DiskAction::Fault(DiskFault::Slow { .. }));
+        if !is_slow && (self.lookahead.is_some() || self.calls.is_some()) {
+            let option = if self.calls.is_some() { "calls" } else { "lookahead" };
+            return Some(
+                Diagnostic::new(format!("`{option}` applies only to the fault `slow`"), place).help("remove it"),
+            );
+        }
+        if self.file.is_none() && matches!(self.injected(), Some(DiskFault::Truncate { .. })) {
+            let help = "add `in \"FILE\"`, with a path in the data directory";
+            return Some(Diagnostic::new("`truncate` needs a file", place).help(help));
         }
         let file = self.file.as_ref()?;
-        if !matches!(self.injected(), Some(DiskFault::Flip { .. } | DiskFault::Fail(_))) {
-            let text = "`in` applies only to the faults `flip` and `fail`";
+        if !matches!(self.injected(), Some(DiskFault::Flip { .. } | DiskFault::Truncate { .. } | DiskFault::Fail(_))) {
+            let text = "`in` applies only to the faults `flip`, `truncate` and `fail`";
             return Some(Diagnostic::new(text, place).label("this fault affects the whole disk"));
         }
         let is_outside = file.is_empty()
@@ -174,9 +190,12 @@ impl Command for Disk {
 
 impl Disk {
     fn injected(&self) -> Option<DiskFault> {
-        match self.fault {
-            DiskAction::Fault(fault) => Some(fault),
-            DiskAction::Sync => None,
+        match (self.fault, self.calls) {
+            (DiskAction::Fault(DiskFault::Slow { by }), Some(access)) if access != DiskAccess::Syncs => {
+                Some(DiskFault::SlowCalls { access, by })
+            }
+            (DiskAction::Fault(fault), _) => Some(fault),
+            (DiskAction::Sync, _) => None,
         }
     }
 
@@ -192,7 +211,7 @@ impl Disk {
 
     /// Lets timeouts allow for a slow disk.
     fn note_delay(&self, settings: &mut Settings) {
-        if let Some(DiskFault::Slow { by }) = self.injected() {
+        if let DiskAction::Fault(DiskFault::Slow { by }) = self.fault {
             settings.largest_disk_delay = settings.largest_disk_delay.max(by);
         }
     }
@@ -204,6 +223,12 @@ impl Disk {
             _ if !cluster.can_lose_power(server) => Some(CommandFailure::WritesNotReported(server)),
             (None, false) => Some(CommandFailure::OnlyForSupervised(server, "`sync`".to_owned())),
             (Some(DiskFault::Fail(_)), false) => Some(CommandFailure::OnlyForSupervised(server, "`fail`".to_owned())),
+            (Some(DiskFault::Truncate { .. }), false) => {
+                Some(CommandFailure::OnlyForSupervised(server, "`truncate`".to_owned()))
+            }
+            (Some(DiskFault::SlowCalls { .. }), false) => {
+                Some(CommandFailure::OnlyForSupervised(server, "`calls`".to_owned()))
+            }
             (Some(DiskFault::Flip { .. }), true) if self.file.is_none() => {
                 Some(CommandFailure::FlipWithoutFile(server))
             }

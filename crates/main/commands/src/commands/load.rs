@@ -8,7 +8,7 @@ use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_script::{
-    Choice, Choices, CommandInfo, Decimal, Diagnostic, Duration, Phase, Programs, SourceSpan, arguments,
+    Choice, Choices, CommandInfo, Decimal, Diagnostic, Duration, Phase, Programs, SourceSpan, Target, arguments,
 };
 
 use crate::command::{Command, Statement};
@@ -17,7 +17,7 @@ use crate::commands::intercepts::finish_intercepts;
 use crate::commands::workloads::{describe_open_line, longest_open_line, unproven_silence};
 use crate::execution::advance_or_idle;
 use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation};
-use crate::roles::resolve_option;
+use crate::roles::resolve_members;
 use crate::state::{EachServes, Experiment, LoadRequests, MissingService, Pace, ServiceGoal};
 use splitbrain_orchestrator::RunError;
 
@@ -66,7 +66,7 @@ impl Command for SetLoad {
     }
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let servers = resolve_option(experiment, statement, self.servers.as_deref())?;
+        let servers = resolve_addressed(experiment, statement, self.servers.as_deref())?;
         if let Some(outcome) = obstacle(experiment, servers.as_deref()) {
             return experiment.report_outcome("load", outcome);
         }
@@ -86,6 +86,21 @@ impl Command for SetLoad {
         }
         None
     }
+}
+
+/// Returns the servers of the option `of`, without those that are being added or have been removed. If it has only such
+/// servers, it stands for all.
+fn resolve_addressed(
+    experiment: &mut Experiment,
+    statement: &Statement,
+    targets: Option<&[Target]>,
+) -> Result<Option<Vec<NodeName>>, RunError> {
+    let Some(targets) = targets else { return Ok(None) };
+    let named = resolve_members(experiment, statement, targets, |_, _| true)?;
+    let system = experiment.system();
+    let is_absent = |server: &NodeName| server.is_server() && !system.joined_servers().contains(server);
+    let present: Vec<_> = named.iter().copied().filter(|server| !is_absent(server)).collect();
+    Ok((named.is_empty() || !present.is_empty()).then_some(present))
 }
 
 /// Returns why no requests can be sent, unless a workload runs and has clients of the servers that `of` selects.
@@ -149,7 +164,7 @@ impl Command for ProbeService {
             details: "This checks liveness. The requests go to SERVERS (all servers of the workload by default), and \
                       must succeed within TIME (60s by default, and more for a system with a long `timeout`). One server is enough, unless `each` says that \
                       every one must serve all requests, serve reads, or at least respond with a rejection. \
-                      A workload without reads needs only a write. The \
+                      With a `driver`, every client must be served, or those that `of` names. A workload without reads needs only a write. The \
                       requests are part of the workload's history, and are sent even after its `time` is over.\n\n\
                       Without `of`, each `healthcheck` of the script must pass first, and then no workload is needed. \
                       With `timeout=continue`, the command only waits for the health checks, and cannot fail.",
@@ -191,7 +206,7 @@ impl Command for ProbeService {
 
 impl ProbeService {
     fn probe_workload(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
-        let servers = resolve_option(experiment, statement, self.servers.as_deref())?;
+        let servers = resolve_addressed(experiment, statement, self.servers.as_deref())?;
         let goal = ServiceGoal { servers, each: self.each };
         if let Some(outcome) = obstacle(experiment, goal.servers.as_deref()) {
             return experiment.conclude("probe", outcome);
@@ -248,7 +263,6 @@ pub fn await_service(
     let longest_timeout = request_timeout(experiment);
     let run = experiment.workloads().running.as_ref().expect("the caller has checked it");
     let first = run.operations.len();
-    let servers = goal.servers.clone().unwrap_or_else(|| Vec::from_iter(run.servers()));
     // For each server, the index of its last request, and the number of its requests in this round.
     let mut probes = BTreeMap::<_, (usize, u32)>::new();
     let mut next_round = begin;
@@ -269,7 +283,7 @@ pub fn await_service(
             }
             // A request that an outage has swallowed must not hide the end of that outage for long.
             let timeout = elapsed.clamp(MIN_TIMEOUT, longest_timeout);
-            for &server in &servers {
+            for server in goal.servers.clone().unwrap_or_else(|| Vec::from_iter(run.servers())) {
                 // Within a round, a server gets its next request only after it has served the last one.
                 let sent = match probes.get(&server) {
                     _ if is_new_round => 0,

@@ -8,6 +8,8 @@
 //! 3. List the type in [`TABLE`]. The command then has help, completion and a YAML form.
 //! 4. Demonstrate it in a script with a golden file, and name that script in `info`.
 
+pub(super) mod action_definitions;
+pub(super) mod actions;
 pub(super) mod checkup;
 mod clients;
 pub(super) mod clusters;
@@ -20,6 +22,7 @@ mod crashes;
 mod delays;
 mod disks;
 pub mod drive;
+mod drivers;
 mod dumps;
 pub(super) mod expectations;
 pub(super) mod expected_results;
@@ -29,6 +32,7 @@ pub(super) mod intercepts;
 pub mod leaders;
 mod links;
 pub(super) mod load;
+mod lookups;
 mod messages;
 pub(super) mod networks;
 mod operations;

@@ -1,7 +1,7 @@
 //! `pause` and `resume`: a paused server is alive, and takes no steps.
 
 use splitbrain_core::wording::RunWarning;
-use splitbrain_script::{CommandInfo, Servers, arguments};
+use splitbrain_script::{CommandInfo, Programs, arguments};
 
 use crate::command::{Command, CommandFacts, Statement};
 use crate::roles::resolve_targets;
@@ -10,7 +10,7 @@ use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 arguments! {
     /// `pause SERVERS`
-    pub struct Pause { servers: Servers }
+    pub struct Pause { servers: Programs }
 }
 
 impl Command for Pause {
@@ -50,7 +50,7 @@ impl Command for Pause {
 
 arguments! {
     /// `resume SERVERS`
-    pub struct Resume { servers: Servers }
+    pub struct Resume { servers: Programs }
 }
 
 impl Command for Resume {

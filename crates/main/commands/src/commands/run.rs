@@ -55,6 +55,7 @@ arguments! {
         environment: Option<Variables> => key_and_name("env", "NAME=VALUE"),
         outside: Option<OutsideServices> => key_and_name("outside", "[NAME=]HOST:PORT"),
         names: Option<Text> => key_and_name("names", "NAME..."),
+        addresses: Option<AddressChoice> => key_and_name("addresses", "ADDRESSES"),
         adapter: Option<CommandLine> => key_and_name("adapter", "COMMAND"),
         gateway: Option<GatewayChoice> => key_and_name("gateway", "GATEWAY"),
         read: Option<CommandLine> => key_and_name("read", "COMMAND"),
@@ -93,6 +94,17 @@ impl Choices for NetworkChoice {
             Choice::word("dual", ProgramNetwork::Dual),
             Choice::word("localhost", ProgramNetwork::Localhost),
         ]
+    }
+}
+
+/// The words for whether a server may return with a new address.
+pub struct AddressChoice;
+
+impl Choices for AddressChoice {
+    type Chosen = bool;
+
+    fn choices() -> Vec<Choice<bool>> {
+        vec![Choice::word("fixed", false), Choice::word("changing", true)]
     }
 }
 
@@ -204,6 +216,7 @@ impl RunProgram {
             ("env", self.environment.is_some(), &[Network]),
             ("outside", self.outside.is_some(), &[Network]),
             ("names", self.names.is_some(), &[Network]),
+            ("addresses", self.addresses.is_some(), &[Network]),
             ("adapter", self.adapter.is_some(), &[Network, Supervisor]),
             ("read", self.read.is_some(), &[Network]),
             ("write", self.write.is_some(), &[Network]),
@@ -271,6 +284,8 @@ impl RunProgram {
             ready: self.ready.clone(),
             outside: self.outside.clone().unwrap_or_default(),
             access: self.access(),
+            driver: None,
+            has_changing_addresses: self.addresses == Some(true),
             lacks_cas: self.cas.as_ref().is_some_and(|words| words == &["no"]),
             refusal: self.refused.clone(),
             operation_limit: self.timeout,
@@ -352,7 +367,9 @@ impl Command for RunProgram {
                       hostname and its ports, like the processes of one machine, and traffic to a port goes to the \
                       node that has bound it. Nodes can reach an external service only if the `outside` option lists \
                       it, and only by hostname. The `names` option adds hostnames. `db` resolves to the addresses of \
-                      all servers that run this program, and `db{id}` gives each server its own: db1, db2.\n\n\
+                      all servers that run this program, and `db{id}` gives each server its own: db1, db2. \
+                      `addresses=changing` says that a server may return under its name with a new address, which \
+                      searches then try.\n\n\
                       The `port` option makes the `cluster` command wait until the servers listen on TCP port PORT, \
                       which may depend on the server, as in `port={id+7000}`. Without `network`, it implies \
                       `network=ip`. The `ready` option makes `cluster` wait until the servers write TEXT to standard \
@@ -427,8 +444,9 @@ impl Command for RunProgram {
             );
             experiment.report(Finding::new(Code::MisplacedOption, message))?;
         }
-        let has_parts =
-            experiment.settings().has_console_lines || SystemPart::ALL.iter().any(|part| spec.offers(*part));
+        let has_parts = experiment.settings().has_console_lines
+            || experiment.settings().has_driver_line
+            || SystemPart::ALL.iter().any(|part| spec.offers(*part));
         if self.agreement.is_some() && !has_parts {
             let message = "`agreement` has no effect, because no line says how to use these servers; remove it, or see \
                            `master help manual system-files`";

@@ -1,6 +1,7 @@
 //! Commands that start, kill and restart servers, and print their state.
 
-use splitbrain_core::base::{NodeKind, NodeName};
+use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::control::Control;
 use splitbrain_core::wire::printed;
@@ -9,9 +10,9 @@ use splitbrain_script::{
     Choice, Choices, CommandInfo, ConsoleForm, ConsoleShape, Diagnostic, Duration, NewServer, Programs, Servers,
     SourceSpan, arguments,
 };
-use splitbrain_system::{Inspected, Settings};
+use splitbrain_system::{Inspected, MemberChange, Settings};
 
-use crate::command::{Command, CommandFacts, ConsoleRequest, ShownState, Statement, SystemNeed};
+use crate::command::{Command, CommandFacts, ConsoleRequest, NodeNeeds, ShownState, Statement, SystemNeed};
 use crate::commands::workloads::introduce_again;
 use crate::execution::handle_node_exits;
 use crate::printing::{print_each, print_lines};
@@ -70,6 +71,7 @@ impl Command for JoinServer {
             experiment.report_failure(&CommandFailure::WritesNotReported(server))?;
         }
         introduce_again(experiment, server)?;
+        experiment.update_workload_servers();
         await_readiness(experiment, self.time)?;
         // The others know a server that has joined before.
         if is_new { tell_members(experiment, server) } else { Ok(()) }
@@ -163,11 +165,27 @@ impl Command for Kill {
 }
 
 arguments! {
-    /// `restart SERVERS [within TIME] [wait=ready|none]`
+    /// `restart SERVERS [within TIME] [wait=ready|none] [address=same|new]`
     pub struct Restart {
         servers: Programs,
         time: Option<Duration> => behind("within"),
         wait: Option<RestartWait> => key_and_name("wait", "WAIT"),
+        address: Option<RestartAddress> => key_and_name("address", "ADDRESS"),
+    }
+}
+
+/// The address with which a server returns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestartAddress {
+    Same,
+    New,
+}
+
+impl Choices for RestartAddress {
+    type Chosen = Self;
+
+    fn choices() -> Vec<Choice<Self>> {
+        vec![Choice::word("same", Self::Same), Choice::word("new", Self::New)]
     }
 }
 
@@ -198,7 +216,9 @@ impl Command for Restart {
                       committed blocks (log entries) from its disk, and receives any missing blocks from the leader. \
                       If the server runs your own program, the command waits up to TIME for it to become ready. With \
                       `wait=none` it returns at once, and the next `restart` or `joinServer` waits for that server \
-                      too. Use it for a server that needs a quorum to become ready.",
+                      too. Use it for a server that needs a quorum to become ready. With `address=new`, the server \
+                      returns under its name with another address, as a pod does, and packets to the old one are \
+                      lost. That needs `addresses=changing` on the `run` line.",
             example: "restart s1",
             scripts: &["process/restart-lifts-nothing-and-joinServer-lifts-cuts"],
             ..CommandInfo::default()
@@ -211,7 +231,16 @@ impl Command for Restart {
             if experiment.cluster().runs_program(server) {
                 let advice = "to restart it, `kill` or `crash` it first";
                 experiment.refuse_with_details(&RunWarning::AlreadyRunning(server), advice)?;
+            } else if experiment.system().change_of(server) == Some(MemberChange::Removed) {
+                experiment.note_failure();
+                let message = experiment.render(format_args!("{server} has been removed, so it stays down"));
+                experiment.report_or_expect(Finding::new(Code::RemovedStaysDown, message))?;
             } else {
+                if self.address == Some(RestartAddress::New) && !experiment.cluster_mut().move_server(server) {
+                    let attempt = experiment.render(format_args!("give {server} a new address"));
+                    let source = std::io::Error::other("only the servers s0 to s65535 can move");
+                    return Err(SystemError { attempt, source }.into());
+                }
                 experiment.restart(server)?;
                 introduce_again(experiment, server)?;
             }
@@ -229,7 +258,10 @@ impl Command for Restart {
     }
 
     fn facts(&self) -> CommandFacts<'_> {
-        CommandFacts { sets_state: true, ..CommandFacts::default() }
+        if self.address != Some(RestartAddress::New) {
+            return CommandFacts { sets_state: true, ..CommandFacts::default() };
+        }
+        CommandFacts { sets_state: true, needs: NodeNeeds::NETWORK, ..SystemNeed::ChangingAddresses.facts() }
     }
 }
 

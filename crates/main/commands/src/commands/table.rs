@@ -5,10 +5,11 @@ use std::sync::{Arc, LazyLock};
 use splitbrain_script::{Arguments, CommandInfo, Entry, LineTyping, Table, Topic};
 
 use super::{
-    checkup, clients, clusters, concurrency, connections, consensus, console_lines, consoles, crashes, delays, disks,
-    drive, expectations, expected_results, fault_periods, health, intercepts, leaders, links, load, messages, networks,
-    operations, partitions, pauses, programs, resets, run, server_names, servers, services, settings, snapshots,
-    stabilization, stalls, stops, time, verification, workloads,
+    action_definitions, actions, checkup, clients, clusters, concurrency, connections, consensus, console_lines,
+    consoles, crashes, delays, disks, drive, drivers, expectations, expected_results, fault_periods, health,
+    intercepts, leaders, links, load, lookups, messages, networks, operations, partitions, pauses, programs, resets,
+    run, server_names, servers, services, settings, snapshots, stabilization, stalls, stops, time, verification,
+    workloads,
 };
 use crate::command::Command;
 
@@ -33,10 +34,17 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<programs::PrintLog>(Topic::State),
         entry::<leaders::FindLeader>(Topic::Start),
         entry::<console_lines::DescribeConsole>(Topic::Start),
+        entry::<drivers::DescribeDriver>(Topic::Start),
+        entry::<action_definitions::DeclareAction>(Topic::Start),
         entry::<pauses::Pause>(Topic::Servers),
         entry::<pauses::Resume>(Topic::Servers),
         entry::<stalls::StallThread>(Topic::Servers),
         entry::<time::SetClock>(Topic::Servers),
+        entry::<actions::Add>(Topic::Servers),
+        entry::<actions::Remove>(Topic::Servers),
+        entry::<actions::Retire>(Topic::Servers),
+        entry::<actions::Upgrade>(Topic::Servers),
+        entry::<actions::Perform>(Topic::Servers),
         entry::<servers::PrintStore>(Topic::State),
         entry::<servers::PrintBlockchain>(Topic::State),
         entry::<servers::PrintDepth>(Topic::State),
@@ -52,6 +60,7 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<consensus::PrintQueue>(Topic::State),
         entry::<clients::JoinClient>(Topic::Clients),
         entry::<clients::Leave>(Topic::Clients),
+        entry::<drivers::ChooseRoute>(Topic::Clients),
         entry::<operations::Put>(Topic::Clients),
         entry::<operations::Get>(Topic::Clients),
         entry::<operations::CompareAndSwap>(Topic::Clients),
@@ -76,6 +85,7 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<links::Isolate>(Topic::Network),
         entry::<partitions::PartitionNodes>(Topic::Network),
         entry::<resets::ResetConnections>(Topic::Network),
+        entry::<lookups::Lookups>(Topic::Network),
         entry::<messages::Drop>(Topic::Messages),
         entry::<messages::Hold>(Topic::Messages),
         entry::<messages::Release>(Topic::Messages),
@@ -93,6 +103,7 @@ pub static TABLE: LazyLock<Table<Arc<dyn Command>>> = LazyLock::new(|| {
         entry::<disks::Disk>(Topic::Servers),
         entry::<stabilization::Stabilize>(Topic::Checks),
         entry::<time::Wait>(Topic::Checks),
+        entry::<actions::AwaitActions>(Topic::Checks),
         entry::<fault_periods::MarkFaults>(Topic::Checks),
         entry::<settings::Exit>(Topic::Start),
     ])

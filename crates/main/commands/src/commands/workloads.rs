@@ -124,7 +124,8 @@ impl Command for BeginWorkload {
                       transaction has at most LENGTH micro-operations. If the `run` line has an `adapter`, PLACE says where the \
                       adapters run: at their servers (by default), or at the client nodes, where network faults can \
                       separate them from their servers. With SERVERS, such as a named service, only those servers get \
-                      requests. A system with only `console` lines has one client for each console, whatever CLIENTS is.",
+                      requests. A system with only `console` lines has one client for each console, whatever CLIENTS is. A \
+                      system with a `driver` has one for each client node, unless SERVERS or `at=servers` is given.",
             glossary: WORKLOADS.iter().map(|kind| (kind.name, kind.summary)).collect(),
             example: "workload lin-kv rate=10 time=20s",
             is_check: true,
@@ -141,16 +142,26 @@ impl Command for BeginWorkload {
         // Only one workload runs at a time.
         finish_workload(experiment)?;
         let targets = resolve_option(experiment, statement, self.servers.as_deref())?;
-        start_client_programs(experiment, targets.as_deref())?;
+        let has_driver = experiment.settings().server_program.spec().is_some_and(|spec| spec.driver.is_some());
+        let is_for_servers = targets.is_some() || self.at == Some(AdapterLocation::Servers);
+        let uses_drivers = has_driver && !is_for_servers && !experiment.settings().bypasses_drivers;
+        start_client_programs(experiment, targets.as_deref(), uses_drivers)?;
         let needs = self.facts().needs;
-        let route = WorkloadRoute::new(experiment, needs, targets);
+        let route = if uses_drivers {
+            WorkloadRoute::to_drivers(experiment)
+        } else {
+            WorkloadRoute::new(experiment, needs, targets)
+        };
+        if uses_drivers && route.servers.is_empty() {
+            return experiment.report_failure(&CommandFailure::NoClientNodes);
+        }
         if let Some(server) = route.unreachable_target() {
             return report_unreachable(experiment, server);
         }
         if let Some(failure) = obstacle(experiment.cluster(), &route.servers) {
             return experiment.report_failure(&failure);
         }
-        if needs.client_adapters && route.client_nodes.is_empty() {
+        if needs.client_adapters && !uses_drivers && route.client_nodes.is_empty() {
             return experiment.report_failure(&CommandFailure::NoClientNodes);
         }
         self.start(experiment, route)
@@ -207,13 +218,17 @@ impl BeginWorkload {
         run.has_adapters = route.has_adapters;
         run.request_kinds = route.request_kinds;
         run.targets = route.targets;
+        run.known_servers.extend(experiment.system().servers());
         experiment.workloads_mut().running = Some(run);
+        experiment.update_workload_servers();
         Ok(())
     }
 
     fn pace(&self, settings: &Settings, route: &WorkloadRoute) -> Pace {
         let clients = match self.clients {
-            Some(clients) if route.consoles.is_empty() => usize::try_from(clients).unwrap_or(usize::MAX),
+            Some(clients) if route.consoles.is_empty() && route.servers[0].is_server() => {
+                usize::try_from(clients).unwrap_or(usize::MAX)
+            }
             Some(_) | None => route.servers.len(),
         };
         Pace {

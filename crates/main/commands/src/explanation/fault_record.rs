@@ -207,8 +207,14 @@ impl FaultRecord {
     fn note_disk_fault(&mut self, disk: FaultTarget, moment: EventHeader, fault: DiskFault) {
         match fault {
             DiskFault::Heal => self.close(disk, moment),
-            DiskFault::Torn | DiskFault::Flip { .. } | DiskFault::Wipe => self.add_instant(disk, moment),
-            DiskFault::Lie | DiskFault::Fail(_) | DiskFault::Full | DiskFault::Slow { .. } => self.open(disk, moment),
+            DiskFault::Torn | DiskFault::Flip { .. } | DiskFault::Truncate { .. } | DiskFault::Wipe => {
+                self.add_instant(disk, moment)
+            }
+            DiskFault::Lie
+            | DiskFault::Fail(_)
+            | DiskFault::Full
+            | DiskFault::Slow { .. }
+            | DiskFault::SlowCalls { .. } => self.open(disk, moment),
         }
     }
 

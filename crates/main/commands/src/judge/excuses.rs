@@ -32,6 +32,8 @@ pub enum Excuse {
     LateMessages,
     Clock(NodeName),
     DamagedDisk(NodeName),
+    /// The lookups of the node fail, or are slow.
+    Lookups(NodeName),
     /// A `when` command has injected a fault during the check.
     TriggeredFault,
     PendingOperations,
@@ -49,6 +51,7 @@ impl fmt::Display for Excuse {
             Self::LateMessages => formatter.write_str("messages are still in flight on slow links"),
             Self::Clock(node) => write!(formatter, "the clock of {node} is wrong"),
             Self::DamagedDisk(node) => write!(formatter, "the disk of {node} is damaged"),
+            Self::Lookups(node) => write!(formatter, "`lookups` is still active on {node}"),
             Self::TriggeredFault => formatter.write_str("a `when` command injected a fault during the check"),
             Self::PendingOperations => formatter.write_str("operations are still pending"),
             Self::MissingMembers => formatter.write_str("some members have not joined the cluster"),
@@ -90,6 +93,8 @@ pub struct ActiveFaults {
     pub clocks: BTreeMap<NodeName, ClockError>,
     /// No command undoes such damage.
     pub damaged_disks: BTreeSet<NodeName>,
+    /// The nodes whose lookups fail, or are slow.
+    pub failing_lookups: BTreeSet<NodeName>,
     /// Whether a message between servers arrives much later than the largest delay explains, for example because its
     /// link had a low rate. Later messages wait behind it, even if the link is fast again.
     pub has_late_messages: bool,
@@ -115,7 +120,8 @@ impl ActiveFaults {
 
     /// Returns whether the fault of a link may keep a server from reaching other nodes.
     pub fn hinders_servers(&self) -> bool {
-        self.link_excuse(FailedAttempts::Many, &|from, to| from.is_server() || to.is_server()).is_some()
+        let link = self.link_excuse(FailedAttempts::Many, &|from, to| from.is_server() || to.is_server());
+        link.is_some() || !self.failing_lookups.is_empty()
     }
 
     /// Returns whether a fault may lose or hold a message between two nodes.
@@ -146,6 +152,9 @@ impl ActiveFaults {
         let is_single_attempt = scope.attempts == FailedAttempts::One;
         if is_single_attempt && !self.running.contains(&node) {
             return Some(Excuse::NotRunning(node));
+        }
+        if self.failing_lookups.contains(&node) {
+            return Some(Excuse::Lookups(node));
         }
         let clock = self.clocks.get(&node)?;
         let is_rate_tolerated = (SLOWEST_TOLERATED_CLOCK..=FASTEST_TOLERATED_CLOCK).contains(&clock.rate);

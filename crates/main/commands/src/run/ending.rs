@@ -4,6 +4,7 @@ use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_system::names;
 
+use crate::commands::actions::finish_actions;
 use crate::commands::concurrency::{end_operations, run_block};
 use crate::commands::health::recover_from_intercepts;
 use crate::commands::verification::{check_the_unchecked, test_doubtful_dumps};
@@ -75,6 +76,7 @@ fn await_unfinished_work(experiment: &mut Experiment) -> Result<(), RunError> {
     await_compared_outputs(experiment)?;
     end_operations(experiment)?;
     recover_from_intercepts(experiment)?;
+    finish_actions(experiment)?;
     finish_workload(experiment)?;
     await_restarted_servers(experiment)?;
     report_held_exits(experiment)

@@ -24,6 +24,7 @@ impl Experiment {
             links,
             clocks: nodes.iter().filter_map(|node| Some((*node, cluster.clock_error(*node)?))).collect(),
             damaged_disks: nodes.iter().copied().filter(|node| cluster.has_damaged_disk(*node)).collect(),
+            failing_lookups: nodes.iter().copied().filter(|node| cluster.has_lookup_fault(*node)).collect(),
             has_late_messages: cluster.last_arrival_between_servers().is_some_and(|last| last > usual_arrival),
             timeout,
             tolerated_delay,

@@ -170,6 +170,11 @@ impl Experiment {
         self.gap_output.is_beside_output
     }
 
+    /// Reports why a command has failed, unless the script expects that it does.
+    pub fn report_or_expect(&mut self, finding: Finding) -> Result<(), RunError> {
+        if self.expects_failure() { self.fail_as_expected(|| finding) } else { self.report(finding) }
+    }
+
     /// Reports the gaps that the cluster has found since the last call.
     pub fn report_cluster_gaps(&mut self) -> Result<(), RunError> {
         for gap in self.system.cluster_mut().take_gaps() {

@@ -63,7 +63,8 @@ impl Display for MissingService {
             None => "no request was served or rejected",
         };
         match self.server {
-            Some(server) => write!(f, "{what} on {server}"),
+            Some(server) if server.is_server() => write!(f, "{what} on {server}"),
+            Some(client) => write!(f, "{what} through the driver of {client}"),
             None => write!(f, "{what} on any server"),
         }
     }
@@ -78,7 +79,7 @@ impl WorkloadRun {
 
     /// Returns the servers that get requests before the final ones.
     pub fn servers(&self) -> BTreeSet<NodeName> {
-        self.clients[..self.pace.clients].iter().map(|client| client.server).collect()
+        self.active_clients().map(|(_, client)| client.server).collect()
     }
 
     /// Returns the servers at which a read (a write, if `is_read` is false) has succeeded among `operations[first..]`.
@@ -101,13 +102,16 @@ impl WorkloadRun {
             Some(servers) => servers.iter().copied().collect(),
             None => self.servers(),
         };
+        let owing = &servers - &self.optional_servers;
+        // One driver that works must not hide another that is stuck.
+        let each = if self.has_drivers() { Some(EachServes::All) } else { goal.each };
         let mut missing = Vec::new();
         for is_read in [false, true] {
             let is_sent = self.operations.iter().any(|call| self.is_read(call) == is_read);
             if !is_sent && self.operations.len() >= SAMPLE || is_read && self.workload.only_writes() {
                 continue;
             }
-            let each_must_serve = match goal.each {
+            let each_must_serve = match each {
                 Some(EachServes::All) => true,
                 Some(EachServes::Reads) => is_read,
                 Some(EachServes::Responses) | None => false,
@@ -116,13 +120,13 @@ impl WorkloadRun {
             if serving.is_disjoint(&servers) {
                 missing.push(MissingService { is_read: Some(is_read), server: None });
             } else if each_must_serve {
-                for &server in servers.difference(&serving) {
+                for &server in owing.difference(&serving) {
                     missing.push(MissingService { is_read: Some(is_read), server: Some(server) });
                 }
             }
         }
-        if goal.each == Some(EachServes::Responses) {
-            for &server in &servers {
+        if each == Some(EachServes::Responses) {
+            for &server in &owing {
                 if !self.has_responded(first, server) {
                     missing.push(MissingService { is_read: None, server: Some(server) });
                 }

@@ -11,7 +11,7 @@ use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
 use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
 use splitbrain_core::base::{Draw, NodeName, Rng, Span, Time};
-use splitbrain_core::gateway::SERVER_FIELD;
+use splitbrain_core::gateway::{PATIENCE_FIELD, SERVER_FIELD};
 use splitbrain_core::trace::{Problem, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
 use splitbrain_system::Settings;
@@ -65,12 +65,20 @@ pub struct WorkloadRun {
     pub request_kinds: RequestKinds,
     /// The servers to which the script has limited the workload, if it has.
     pub targets: Option<Vec<NodeName>>,
+    /// The servers for which it has had the chance to create clients.
+    pub known_servers: BTreeSet<NodeName>,
+    /// The servers that need not serve.
+    pub optional_servers: BTreeSet<NodeName>,
+    /// Those of them that get no more requests.
+    pub removed_servers: BTreeSet<NodeName>,
     /// `clients` may be more than this says, because each server needs at least one for the final requests.
     pub pace: Pace,
     /// The workload's own pace, while `load` has set another.
     own_pace: Option<Pace>,
     /// The servers that `load` sends requests to, the next one first.
     loaded: VecDeque<NodeName>,
+    /// Whether those include the servers that join later.
+    loads_all: bool,
     /// The requests that `load` sends.
     loaded_requests: LoadRequests,
     /// When the servers have passed the last `probe`.
@@ -109,8 +117,10 @@ pub enum LoadRequests {
 /// A client of a workload.
 pub struct WorkloadClient {
     pub name: NodeName,
-    /// The server that the client sends its requests to.
+    /// The server that the client sends its requests to, or the client node whose driver gets them.
     pub server: NodeName,
+    /// Whether it makes requests before the final ones.
+    is_active: bool,
     /// Where its requests are typed, if they are.
     pub console: Option<WorkloadConsole>,
     /// The request whose answer the client waits for.
@@ -131,6 +141,7 @@ impl WorkloadClient {
         Self {
             name,
             server,
+            is_active: false,
             console: None,
             pending: None,
             requests: 0,
@@ -144,6 +155,14 @@ impl WorkloadClient {
     pub fn is_free(&self) -> bool {
         self.pending.is_none() && self.console.as_ref().is_none_or(WorkloadConsole::is_free)
     }
+}
+
+/// Why a request is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RequestPurpose {
+    Load,
+    Probe,
+    Final,
 }
 
 struct PendingRequest {
@@ -201,9 +220,12 @@ impl WorkloadRun {
         let now = cluster.now();
         let mut rng = Rng::new(Draw::of(cluster.seed()).named("workload").named(kind.name));
         let count = pace.clients.max(servers.len());
-        let servers = servers.iter().cycle();
-        let clients = servers.take(count).map(|server| WorkloadClient::new(cluster.add_caller(reserved), *server));
-        let clients = clients.collect();
+        let known_servers = servers.iter().copied().collect();
+        let mut clients = Vec::new();
+        for (index, &server) in servers.iter().cycle().take(count).enumerate() {
+            let client = WorkloadClient::new(cluster.add_caller(reserved), server);
+            clients.push(WorkloadClient { is_active: index < pace.clients, ..client });
+        }
         let next = pace.next_after(now, &mut rng);
         Self {
             kind,
@@ -214,6 +236,9 @@ impl WorkloadRun {
             has_adapters: false,
             request_kinds: RequestKinds::Nothing,
             targets: None,
+            known_servers,
+            optional_servers: BTreeSet::new(),
+            removed_servers: BTreeSet::new(),
             pace,
             operations: Vec::new(),
             until: now + pace.time,
@@ -224,12 +249,42 @@ impl WorkloadRun {
             next,
             own_pace: None,
             loaded: VecDeque::new(),
+            loads_all: false,
             loaded_requests: LoadRequests::All,
             served_at: None,
             last_errors: BTreeMap::new(),
             rng,
             moments: 0,
         }
+    }
+
+    /// Gives a server that has joined as many clients as the first one has.
+    pub(super) fn add_server(
+        &mut self,
+        cluster: &mut SimulatedCluster,
+        server: NodeName,
+        reserved: &BTreeSet<NodeName>,
+    ) {
+        let is_of_first = |client: &&WorkloadClient| client.is_active && client.server == self.clients[0].server;
+        for _ in 0..self.clients.iter().filter(is_of_first).count() {
+            let client = WorkloadClient::new(cluster.add_caller(reserved), server);
+            self.clients.push(WorkloadClient { is_active: true, ..client });
+        }
+        if self.loads_all {
+            self.loaded.push_front(server);
+        }
+    }
+
+    /// Returns the clients that make requests before the final ones, with their indices.
+    pub(super) fn active_clients(&self) -> impl Iterator<Item = (usize, &WorkloadClient)> {
+        let is_active = |client: &WorkloadClient| client.is_active && !self.removed_servers.contains(&client.server);
+        self.clients.iter().enumerate().filter(move |(_, client)| is_active(client))
+    }
+
+    /// Returns whether the requests go to the drivers of client nodes.
+    #[must_use]
+    pub fn has_drivers(&self) -> bool {
+        !self.clients[0].server.is_server()
     }
 
     /// Sets a rate that lasts beyond the workload's time, or returns to the workload's own pace.
@@ -241,6 +296,7 @@ impl WorkloadRun {
         timeout: Span,
         now: Time,
     ) {
+        self.loads_all = servers.is_none();
         let mut servers = servers.unwrap_or_else(|| Vec::from_iter(self.servers()));
         // Frequent changes of the rate must not favor the first server.
         servers.sort_by_cached_key(|server| {
@@ -294,7 +350,7 @@ impl WorkloadRun {
 
     /// Returns the indices of the clients that can send a request now, without those that only make final requests.
     fn free_clients(&self) -> impl Iterator<Item = usize> {
-        (0..self.pace.clients).filter(|client| self.clients[*client].is_free())
+        self.active_clients().filter(|(_, client)| client.is_free()).map(|(index, _)| index)
     }
 
     /// Returns the client that sends the next request. Under `load` the servers take turns, so that few requests reach
@@ -355,15 +411,32 @@ impl WorkloadRun {
         lacks_read: Option<bool>,
         timeout: Span,
     ) -> Result<Option<usize>, RunError> {
-        let Some(client) = self.free_client_of(server) else { return Ok(None) };
+        let Some(client) = self.probing_client_of(server) else { return Ok(None) };
         let lacking = match lacks_read {
             // A console may take only a few requests during a probe, so random ones might all be of one kind.
             Some(is_read) if self.has_consoles() => self.next_of_kind(client, is_read),
             _ => None,
         };
         let request = lacking.unwrap_or_else(|| self.workload.next(client, &mut self.rng));
-        self.send(cluster, client, request, false, timeout)?;
+        // A client library gets all its time, because it may have to try several servers.
+        let timeout = if self.is_at_clients() { self.pace.timeout } else { timeout };
+        self.send(cluster, client, request, RequestPurpose::Probe, timeout)?;
         Ok(Some(self.operations.len() - 1))
+    }
+
+    /// Returns a free client of a server. An adapter at the server that is not stuck on a request is preferred.
+    fn probing_client_of(&self, server: NodeName) -> Option<usize> {
+        let next = self.free_client_of(server)?;
+        if !self.has_adapters || self.is_at_clients() || self.clients[next].is_answered {
+            return Some(next);
+        }
+        let is_unblocked = |client: &usize| self.clients[*client].server == server && self.clients[*client].is_answered;
+        self.free_clients().find(is_unblocked).or(Some(next))
+    }
+
+    /// Returns whether drivers or adapters on client nodes perform the requests.
+    fn is_at_clients(&self) -> bool {
+        self.has_drivers() || !self.client_nodes.is_empty() && !self.has_consoles()
     }
 
     /// Returns when the workload must act next if no answer arrives before: at the timeout of a request, or when the
@@ -494,7 +567,7 @@ impl WorkloadRun {
         for client in self.clients.iter().filter(|client| client.is_answered) {
             silent.remove(&client.server);
         }
-        silent
+        &silent - &self.optional_servers
     }
 
     /// Sends a request from a client to its server. `is_last` marks the final requests.
@@ -506,7 +579,8 @@ impl WorkloadRun {
         is_last: bool,
     ) -> Result<(), RunError> {
         let timeout = if is_last { self.pace.timeout.times(FINAL_TIMEOUT_FACTOR) } else { self.pace.timeout };
-        self.send(cluster, client, request, is_last, timeout)
+        let purpose = if is_last { RequestPurpose::Final } else { RequestPurpose::Load };
+        self.send(cluster, client, request, purpose, timeout)
     }
 
     /// Repeats the final requests since `operations[first]` whose adapters have failed. Returns whether there were any.
@@ -532,7 +606,7 @@ impl WorkloadRun {
     /// Sends a final read of one key, which has the usual timeout because it can be repeated. Returns its index in
     /// `operations`.
     pub fn read_back(&mut self, cluster: &mut SimulatedCluster, client: usize, read: Json) -> Result<usize, RunError> {
-        self.send(cluster, client, read, true, self.pace.timeout)?;
+        self.send(cluster, client, read, RequestPurpose::Final, self.pace.timeout)?;
         Ok(self.operations.len() - 1)
     }
 
@@ -541,9 +615,10 @@ impl WorkloadRun {
         cluster: &mut SimulatedCluster,
         client: usize,
         request: Json,
-        is_last: bool,
+        purpose: RequestPurpose,
         timeout: Span,
     ) -> Result<(), RunError> {
+        let is_last = purpose == RequestPurpose::Final;
         let begun = self.moment(cluster.now());
         let index = self.operations.len();
         let asking = &mut self.clients[client];
@@ -560,6 +635,12 @@ impl WorkloadRun {
         let server = asking.server;
         let mut body = request.clone();
         body["msg_id"] = msg_id.into();
+        if purpose == RequestPurpose::Probe && self.has_adapters && !self.has_consoles() && !self.has_drivers() {
+            // At a server, an adapter stands for a connection, which a client gives up after a full timeout. At a client
+            // it is under test, and a new process would hide that it is stuck.
+            let patience = if self.is_at_clients() { u64::MAX } else { self.pace.timeout.0 };
+            body[PATIENCE_FIELD] = patience.into();
+        }
         self.operations.push(Call {
             is_last,
             event: cluster.next_event_number(),

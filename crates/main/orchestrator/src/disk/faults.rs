@@ -1,13 +1,17 @@
 //! The active faults of a disk.
 
 use splitbrain_core::base::{Span, SystemError};
-use splitbrain_core::fault::{DiskFault, TrackedFault, UnusedFault};
+use splitbrain_core::fault::{DiskAccess, DiskFault, TrackedFault, UnusedFault};
 use splitbrain_core::wire::disk::{DiskSpace, FileName};
 use splitbrain_core::wire::program_disk::{FailingCalls, FilePattern};
 use splitbrain_core::wording::{DiskExitCause, NoEffect};
 
+use crate::disk::files::NodeFiles;
 use crate::disk::length::FileLength;
 use crate::disk::{NodeDisk, ProgramDisk};
+
+/// How much of a file is searched for its data.
+const MAX_EXAMINED_BYTES: u64 = 16 << 20;
 
 /// The active faults of a disk.
 #[derive(Debug, Default)]
@@ -17,11 +21,13 @@ pub(super) struct DiskFaults {
     pub full: Option<TrackedFault>,
     pub failing: Vec<(FailingCalls, TrackedFault)>,
     pub slow: Option<(Span, TrackedFault)>,
+    pub slow_reads: Option<(Span, TrackedFault)>,
+    pub slow_writes: Option<(Span, TrackedFault)>,
     /// The line of the script that last changed the content of the disk. `None` once a node has started with that
     /// content.
     changed: Option<usize>,
-    /// The line of the last `flip`. A supervised program may read the changed byte at any time.
-    flipped: Option<usize>,
+    /// The line of the last `flip` or `truncate`. A supervised program may read the changed file at any time.
+    corrupted: Option<usize>,
 }
 
 impl DiskFaults {
@@ -32,6 +38,8 @@ impl DiskFaults {
             (self.torn, "torn", NoEffect::NoPowerFailure),
             (self.full, "full", reason_for_full),
             (self.slow.map(|(_, fault)| fault), "slow", NoEffect::NoSyncDelayed),
+            (self.slow_reads.map(|(_, fault)| fault), "slow", NoEffect::NoCallDelayed),
+            (self.slow_writes.map(|(_, fault)| fault), "slow", NoEffect::NoCallDelayed),
         ];
         let failing = self.failing.iter().map(|(_, fault)| (*fault, "fail", NoEffect::NoCallFailed));
         single.into_iter().filter_map(|(fault, command, reason)| Some((fault?, command, reason))).chain(failing)
@@ -74,18 +82,30 @@ impl NodeDisk {
             DiskFault::Lie => replaced.lie = self.faults.lie.replace(new),
             DiskFault::Torn => replaced.torn = self.faults.torn.replace(new),
             DiskFault::Full => replaced.full = self.faults.full.replace(new),
-            DiskFault::Slow { by } => replaced.slow = self.faults.slow.replace((by, new)),
+            DiskFault::SlowCalls { access: DiskAccess::Reads, by } => {
+                replaced.slow_reads = self.faults.slow_reads.replace((by, new));
+            }
+            DiskFault::SlowCalls { access: DiskAccess::Writes, by } => {
+                replaced.slow_writes = self.faults.slow_writes.replace((by, new));
+            }
+            DiskFault::Slow { by } | DiskFault::SlowCalls { access: DiskAccess::Syncs, by } => {
+                replaced.slow = self.faults.slow.replace((by, new))
+            }
             DiskFault::Fail(access) => return Ok(self.fail(FailingCalls { access, files: None }, line)),
             DiskFault::Heal if !self.has_fault() => {
                 return Ok(Vec::from_iter(new.unused("heal", NoEffect::NoDiskFault)));
             }
             DiskFault::Heal => {
                 // `heal` does not undo changes of the content, which may still make the next start fail.
-                let healed =
-                    DiskFaults { changed: self.faults.changed, flipped: self.faults.flipped, ..DiskFaults::default() };
+                let healed = DiskFaults {
+                    changed: self.faults.changed,
+                    corrupted: self.faults.corrupted,
+                    ..DiskFaults::default()
+                };
                 replaced = std::mem::replace(&mut self.faults, healed);
             }
             DiskFault::Flip { offset } => return self.flip(offset, new),
+            DiskFault::Truncate { .. } => unreachable!("it names its file"),
             DiskFault::Wipe => return self.wipe(new),
         }
         Ok(replaced.unused(&self.program))
@@ -98,25 +118,58 @@ impl NodeDisk {
         DiskFaults { failing, ..DiskFaults::default() }.unused(&self.program)
     }
 
-    /// Flips a bit in the first file that matches and is long enough. Returns its path.
+    /// Applies `damage` to the first file that matches and has a byte at `offset`. Returns its path.
     ///
     /// # Errors
     /// If the files cannot be read or changed.
-    pub fn flip_in(&mut self, pattern: &FilePattern, offset: u64, line: usize) -> Result<Option<String>, SystemError> {
+    pub fn damage_file(
+        &mut self,
+        pattern: &FilePattern,
+        offset: u64,
+        line: usize,
+        damage: fn(&NodeFiles, &str, u64) -> Result<(), SystemError>,
+    ) -> Result<Option<String>, SystemError> {
         for files in std::iter::once(&self.files).chain(&self.unreported_files) {
             let _access = files.owner_access();
             let is_chosen = |(path, length): &(String, u64)| offset < *length && pattern.matches(path);
             if let Some((path, _)) = files.all_files()?.into_iter().find(is_chosen) {
                 let was_copied = files.detach(&path)?;
                 self.detached_file = if was_copied { Some(path.clone()) } else { None };
-                files.flip(&path, offset)?;
-                self.note_silent_damage();
+                damage(files, &path, offset)?;
+                if self.program.setup.is_some() {
+                    // A checksum lets the program notice this.
+                    self.is_damaged = true;
+                } else {
+                    self.note_silent_damage();
+                }
                 self.faults.changed = Some(line);
-                self.faults.flipped = Some(line);
+                self.faults.corrupted = Some(line);
                 return Ok(Some(path));
             }
         }
         Ok(None)
+    }
+
+    /// Returns whether `flip` or `truncate` has changed a file of a supervised program.
+    pub fn has_corrupt_files(&self) -> bool {
+        self.program.setup.is_some() && self.faults.corrupted.is_some()
+    }
+
+    /// Returns the path of each file, and its length without the zeros at its end, which are mostly reserved space.
+    ///
+    /// # Errors
+    /// If the files cannot be read.
+    pub fn used_lengths(&self) -> Result<Vec<(String, u64)>, SystemError> {
+        let mut lengths = Vec::new();
+        for files in std::iter::once(&self.files).chain(&self.unreported_files) {
+            let _access = files.owner_access();
+            for (path, length) in files.all_files()? {
+                let bytes = files.beginning(&path, length.min(MAX_EXAMINED_BYTES))?;
+                let used = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
+                lengths.push((path, used as u64));
+            }
+        }
+        Ok(lengths)
     }
 
     /// Returns whether the next crash is torn.
@@ -173,7 +226,7 @@ impl NodeDisk {
         // An empty disk is not a gap: the server knows that it has lost everything.
         self.is_damaged |= !was_empty;
         self.faults.changed = Some(wipe.line);
-        self.faults.flipped = None;
+        self.faults.corrupted = None;
         let unused = if was_empty { wipe.unused("wipe", NoEffect::EmptyDisk) } else { None };
         Ok(Vec::from_iter(unused))
     }
@@ -197,7 +250,7 @@ impl NodeDisk {
             if let Some(failure) = &self.program.last_failure {
                 return Some(failure.clone());
             }
-            if let Some(line) = self.faults.flipped {
+            if let Some(line) = self.faults.corrupted {
                 return Some(FaultSource { line, effect: DiskExitCause::Contents });
             }
         } else if let Some(full) = &mut self.faults.full {

@@ -66,6 +66,8 @@ impl NodeDisk {
             lies: self.faults.lie.is_some(),
             is_full: self.faults.full.is_some(),
             sync_time: self.faults.slow.map(|(time, _)| time),
+            read_time: self.faults.slow_reads.map(|(time, _)| time),
+            write_time: self.faults.slow_writes.map(|(time, _)| time),
             failing: self.faults.failing.iter().map(|(calls, _)| calls.clone()).collect(),
             crash_at,
         }
@@ -81,12 +83,16 @@ impl NodeDisk {
             DiskOperation::Sync => DiskAccess::Syncs,
             _ => DiskAccess::Writes,
         };
-        if access == DiskAccess::Syncs
-            && let Some((_, slow)) = self.faults.slow.as_mut()
-        {
+        let slow = match call.operation {
+            DiskOperation::Sync => self.faults.slow.as_mut(),
+            DiskOperation::Read => self.faults.slow_reads.as_mut(),
+            DiskOperation::Write => self.faults.slow_writes.as_mut(),
+            _ => None,
+        };
+        if let Some((_, slow)) = slow {
             slow.has_effect = true;
         }
-        if matches!(call.fault, Some(CallFault::Full | CallFault::Fail)) {
+        if matches!(call.fault, Some(CallFault::Full | CallFault::Short | CallFault::Fail)) {
             self.program.failed_at = now;
         }
         let is_healed = self.faults.full.is_none() && self.faults.failing.is_empty();
@@ -100,7 +106,7 @@ impl NodeDisk {
     /// Marks the fault that has hit a call as effective, and remembers it as a possible cause of the program's exit.
     fn note_fault_effect(&mut self, call: &DiskCall, access: DiskAccess) {
         match call.fault {
-            Some(CallFault::Full) => {
+            Some(CallFault::Full | CallFault::Short) => {
                 let Some(full) = &mut self.faults.full else { return };
                 full.has_effect = true;
                 self.program.failed_by_line = Some(full.line);

@@ -17,7 +17,7 @@ pub struct Servers<'a> {
     /// The named services, also those that start later.
     pub services: &'a NamedServices,
     /// Returns the address of a node.
-    pub address_of: fn(NodeName) -> Ipv4Addr,
+    pub address_of: &'a dyn Fn(NodeName) -> Ipv4Addr,
 }
 
 /// Does the same as [`fill_in_as`] for a server with a network of its own. It also replaces `{address}` by the
@@ -73,7 +73,7 @@ mod tests {
         let servers = Servers {
             names: &[NodeName::server(1), NodeName::server(2)],
             services: &NamedServices::default(),
-            address_of,
+            address_of: &address_of,
         };
         let filled = |word| fill_in_with_network(word, NodeName::server(2), servers, Path::new("/d"));
         let peers = filled("--peers={servers:NAME=http://NAME:2380},{servers:ADDRESS/ID}! {address} {data}/x {print}");

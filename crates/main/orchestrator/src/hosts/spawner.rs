@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use splitbrain_core::base::placeholders::fill_in;
 use splitbrain_core::base::{Incarnation, NamedServices, NodeDate, NodeName, SystemError, Time};
+use splitbrain_core::fault::LookupFault;
 use splitbrain_core::finding::Finding;
 use splitbrain_core::wire::program_disk::DiskSetup;
 use splitbrain_protocols::Protocol;
@@ -76,6 +77,14 @@ pub trait Spawner {
     /// Returns a node that listens on a socket, and that was prepared but not yet spawned.
     fn prepared_listener(&self) -> Option<(NodeName, Transport)> {
         None
+    }
+
+    /// Leaves a server out of the lists of servers in later commands, until it starts again.
+    fn note_removal(&mut self, _server: NodeName) {}
+
+    /// Gives a dead server a new address for its next start. Returns whether it can have one.
+    fn move_server(&mut self, _server: NodeName) -> bool {
+        false
     }
 
     /// Notes that the disk of a dead server is wiped.
@@ -201,6 +210,8 @@ pub struct Beginning {
     pub may_have_disk: bool,
     /// Whether a later command may wipe the disk of a server.
     pub may_be_wiped: bool,
+    /// What happens to the lookups of the node.
+    pub lookups: LookupFault,
 }
 
 /// Whether an observer of the run reads the lines of steps as text.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use splitbrain_core::base::{NodeName, SystemError, Time};
+use splitbrain_core::fault::LookupFault;
 use splitbrain_core::trace::{Ending, SavedEvent, SavedNodeEvent, SavedTrace};
 use splitbrain_core::wire::StateChange;
 use splitbrain_core::wire::control::{Init, Revision};
@@ -183,6 +184,7 @@ fn beginning_in(line: &str) -> serde_json::Result<Beginning> {
     let LineToNode { now, date, body, .. } = serde_json::from_str(line)?;
     let Init { seed, incarnation, .. } = serde_json::from_str(body)?;
     Ok(Beginning {
+        lookups: LookupFault::Heal,
         now: now.unwrap_or(Time(0)),
         date,
         seed,
@@ -338,6 +340,9 @@ impl ReplayedNode {
                     self.files.flip(&file, offset)?;
                 }
                 Ok(())
+            }
+            Some(("truncate", length)) if self.files.all_files()?.iter().any(|(path, _)| *path == file) => {
+                length.parse().map_or(Ok(()), |length| self.files.cut(&file, length))
             }
             None if fault == "wipe" => self.files.wipe().map(drop),
             Some(_) | None => Ok(()),

@@ -8,6 +8,7 @@ use splitbrain_core::wire::program_disk::{DiskOrder, FailingCalls, FilePattern};
 use splitbrain_core::wording::NoEffect;
 
 use crate::clock::ClockError;
+use crate::disk::NodeFiles;
 use crate::queue::DeferredControl;
 use crate::run_error::RunError;
 use crate::simulation::state::SimulatedCluster;
@@ -50,7 +51,7 @@ impl SimulatedCluster {
         Ok(unused)
     }
 
-    /// Injects `flip` or `fail` into the files that a pattern selects. Returns warnings as [`Self::set_disk_fault`] does.
+    /// Injects `flip`, `truncate` or `fail` into the files that a pattern selects. Returns warnings as [`Self::set_disk_fault`] does.
     ///
     /// # Errors
     /// If the files cannot be changed.
@@ -61,12 +62,20 @@ impl SimulatedCluster {
         pattern: &FilePattern,
         line: usize,
     ) -> Result<Vec<UnusedFault>, RunError> {
+        if let DiskFault::Truncate { .. } = fault {
+            // A later crash could otherwise bring the end of the file back.
+            self.sync_disk(name)?;
+        }
         let disk = &mut self.node(name).disk;
         let (file, unused) = match fault {
             DiskFault::Fail(access) => (None, disk.fail(FailingCalls { access, files: Some(pattern.clone()) }, line)),
-            DiskFault::Flip { offset } => match disk.flip_in(pattern, offset, line)? {
+            DiskFault::Flip { offset } => match disk.damage_file(pattern, offset, line, NodeFiles::flip)? {
                 Some(file) => (Some(file), Vec::new()),
                 None => (None, vec![UnusedFault::new(line, "flip", NoEffect::NoFileWithByte(pattern.0.clone()))]),
+            },
+            DiskFault::Truncate { length } => match disk.damage_file(pattern, length, line, NodeFiles::cut)? {
+                Some(file) => (Some(file), Vec::new()),
+                None => (None, vec![UnusedFault::new(line, "truncate", NoEffect::NoLongerFile(pattern.0.clone()))]),
             },
             _ => return self.set_disk_fault(name, fault, line),
         };
@@ -162,6 +171,26 @@ impl SimulatedCluster {
     #[must_use]
     pub fn has_damaged_disk(&self, name: NodeName) -> bool {
         self.nodes.get(name).is_some_and(|node| node.disk.is_damaged)
+    }
+
+    /// Returns whether `flip` or `truncate` has changed a file of this supervised server, which then need not serve.
+    #[must_use]
+    pub fn has_corrupt_files(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.disk.has_corrupt_files())
+    }
+
+    /// Returns whether a fault has made a disk call of this server fail since its start.
+    #[must_use]
+    pub fn has_met_disk_error(&self, name: NodeName) -> bool {
+        self.nodes.get(name).is_some_and(|node| node.disk.program.failed_by_line.is_some())
+    }
+
+    /// Returns the files in a server's data directory, each with its length up to the last byte that is not zero.
+    ///
+    /// # Errors
+    /// If the files cannot be read.
+    pub fn data_files(&self, name: NodeName) -> Result<Vec<(String, u64)>, RunError> {
+        Ok(self.nodes.get(name).map_or(Ok(Vec::new()), |node| node.disk.used_lengths())?)
     }
 
     /// Returns whether a fault has removed only a part of the data on this server's disk. The server cannot notice

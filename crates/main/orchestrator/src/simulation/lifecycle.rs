@@ -1,6 +1,7 @@
 //! Starts and restarts nodes, and says what they run and whether they are ready. `deaths.rs` ends them.
 
 use splitbrain_core::base::{Incarnation, NodeName, SystemError};
+use splitbrain_core::fault::LookupFault;
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Death, Event, Interest, Measure, NodeEvent};
 use splitbrain_core::wire::control::{Init, LOCKSTEP, ProtocolOptions, Timeouts};
@@ -212,7 +213,9 @@ impl SimulatedCluster {
         let lines = if self.trace.wants(Interest::Lines) { LineCapture::Wanted } else { LineCapture::Unwanted };
         let now = node.clock.reading(self.now);
         let date = node.clock.date();
-        let beginning = Beginning { now, date, wiped_after: node.wiped_after, ..self.beginning(node.incarnation) };
+        let lookups = node.lookups.map(|(fault, _)| fault).unwrap_or_default();
+        let beginning =
+            Beginning { now, date, wiped_after: node.wiped_after, lookups, ..self.beginning(node.incarnation) };
         let model = match program.spec() {
             Some(spec) if name.is_server() && self.may_have_disks => Some(spec.disk),
             Some(_) | None => None,
@@ -258,6 +261,7 @@ impl SimulatedCluster {
             seed: self.seed,
             incarnation,
             wiped_after: None,
+            lookups: LookupFault::Heal,
             may_have_disk: self.may_have_disks,
             // Runs that do not know their later commands simulate disks.
             may_be_wiped: self.has_wipe_command || self.may_have_disks,

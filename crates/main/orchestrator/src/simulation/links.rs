@@ -230,6 +230,7 @@ impl SimulatedCluster {
     /// If an observer fails.
     pub fn heal(&mut self) -> Result<(), RunError> {
         self.proxy.heal();
+        self.heal_lookups()?;
         for link in self.held.links() {
             let held = self.held.take(link, |_| true);
             self.send_on(held, SendKind::Released)?;

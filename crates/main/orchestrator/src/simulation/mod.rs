@@ -62,6 +62,7 @@ mod links;
 mod listeners;
 mod localhost;
 mod messages;
+mod names;
 mod node;
 mod node_commands;
 mod node_state;

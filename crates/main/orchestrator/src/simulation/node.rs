@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use nix::sys::signal::Signal;
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
-use splitbrain_core::fault::{TrackedFault, UnusedFault};
+use splitbrain_core::fault::{LookupFault, TrackedFault, UnusedFault};
 use splitbrain_core::trace::Death;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_core::wire::disk::DiskSpace;
@@ -76,6 +76,8 @@ pub(super) struct SimulatedNode {
     /// Whether the disk has space left, as far as the node was told.
     pub known_disk_space: DiskSpace,
     pub pending_crash: Option<PendingCrash>,
+    /// The fault of its lookups, which outlasts a restart.
+    pub lookups: Option<(LookupFault, TrackedFault)>,
     /// The pause in force. `None` while the node takes steps, or is dead.
     pub pause: Option<TrackedFault>,
     /// Whether its supervisor has not taken a step since the end of a pause.
@@ -183,7 +185,11 @@ impl SimulatedNode {
                 self.start.is_refused = true;
                 Some(FaultSource { line, effect: DiskExitCause::Contents })
             }
-            _ => self.disk.exit_cause(state),
+            _ => {
+                // A server may read the damaged part of a file long after its start.
+                self.start.is_refused |= self.disk.has_corrupt_files();
+                self.disk.exit_cause(state)
+            }
         }
     }
 
@@ -281,7 +287,8 @@ impl SimulatedNode {
         let faults = self.disk.unused_faults().into_iter().chain(self.clock.unused_faults());
         let crash = self.pending_crash.as_ref().map(|crash| crash.unused(name));
         let pause = self.pause.and_then(|pause| unused_pause(pause, name));
-        faults.map(|fault| fault.of(name)).chain(crash).chain(pause).collect()
+        let lookups = self.lookups.and_then(|(_, fault)| fault.unused("lookups", NoEffect::NoLookup));
+        faults.chain(lookups).map(|fault| fault.of(name)).chain(crash).chain(pause).collect()
     }
 }
 

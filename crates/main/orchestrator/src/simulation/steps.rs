@@ -244,6 +244,7 @@ impl SimulatedCluster {
                 }
                 Observation::AssertionOutput(output) => self.assertions.note_output(name, incarnation, output),
                 Observation::Stall(stall) => stalls.push(stall),
+                Observation::LookupHit => self.note_lookup_hit(name),
                 Observation::LossRead(file) => self.conduct.note_loss_read(name, file),
                 Observation::Crash(signal) => self.node(name).crashes.pending.push(signal),
                 Observation::Gap(gap) if gap.code == Code::FilesSurviveWipe => {

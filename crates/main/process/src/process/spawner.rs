@@ -72,6 +72,14 @@ impl Spawner for Processes {
         confinement.scratch_directories(name).iter().flat_map(data_files).collect()
     }
 
+    fn note_removal(&mut self, server: NodeName) {
+        self.hosts.removed.insert(server);
+    }
+
+    fn move_server(&mut self, server: NodeName) -> bool {
+        self.hosts.move_server(server)
+    }
+
     fn note_wipe(&mut self, name: NodeName) {
         if let Some(roots) = self.image_roots.get_mut(&name) {
             roots.note_wipe();

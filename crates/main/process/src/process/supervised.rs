@@ -9,7 +9,7 @@ use splitbrain_container::{
     AdapterCommands, NetworkConfig, NodeNamespaces, OwnFiles, PROJECT_FOLDER, RawPath, escape_variable,
     link_entries_of_copy,
 };
-use splitbrain_core::addresses::{SHARED_ADDRESS, address_of};
+use splitbrain_core::addresses::SHARED_ADDRESS;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::run_directory::remove_tree;
@@ -50,12 +50,14 @@ impl Processes {
         let mut network = NetworkConfig {
             hostname: self.hosts.services.name_of(name),
             services: self.hosts.services.clone(),
-            address: if self.hosts.is_localhost { SHARED_ADDRESS } else { address_of(name) },
+            address: if self.hosts.is_localhost { SHARED_ADDRESS } else { self.hosts.address_of(name) },
             hosts: RawPath::from(&self.hosts.path),
             output_directory: RawPath::from(&commands),
             project_directory: self.prepare_project(name, program, files.as_ref())?,
             working_directory: None,
             access: None,
+            driver: program.driver.as_ref().filter(|_| !name.is_server()).map(|it| it.iter().map(fill_in).collect()),
+            lookups: launcher.beginning.lookups,
         };
         let signs = ReadinessSigns::of(program, name)?;
         let mut words: Vec<_> = program.words_of(name.kind).iter().map(fill_in).collect();

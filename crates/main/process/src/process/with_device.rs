@@ -3,7 +3,6 @@
 use std::os::unix::process::CommandExt as _;
 
 use splitbrain_container::{DeviceConfig, NodeNamespaces, RawPath, escape_variable, node_command};
-use splitbrain_core::addresses::address_of;
 use splitbrain_core::base::{NodeName, SystemError};
 use splitbrain_orchestrator::{Beginning, Host, NodeSpec, ReadinessSigns};
 use splitbrain_protocols::node::DATA_FOLDER;
@@ -69,7 +68,11 @@ impl Processes {
             command.current_dir(directory);
         }
         let outside = program.outside.iter().map(|service| self.hosts.route_to(service)).collect();
-        let device = Some(DeviceConfig { address: address_of(name), hosts: RawPath::from(&self.hosts.path), outside });
+        let device = Some(DeviceConfig {
+            address: self.hosts.address_of(name),
+            hosts: RawPath::from(&self.hosts.path),
+            outside,
+        });
         let files = self.files_of(name, program, directory.as_deref())?.map(|files| storage.holding(&files));
         let files =
             files.transpose().map_err(SystemError::while_trying(|| format!("create the directories of {name}")))?;

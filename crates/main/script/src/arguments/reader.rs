@@ -96,7 +96,7 @@ impl<'r> ArgumentReader<'r> {
         diagnostics: &'r mut Diagnostics,
     ) -> Self {
         let TypedCommand { line, node, name } = typed;
-        let FoundCommand { entry, console, end, typed_name } = found;
+        let FoundCommand { entry, console, end, typed_name, is_implied } = found;
         let line = *line;
         let console = *console;
         let command = &entry.info;
@@ -114,6 +114,9 @@ impl<'r> ArgumentReader<'r> {
         // The command's name may have a second word.
         if words.at < *end {
             words.next(WordForm::Plain);
+        }
+        if *is_implied {
+            words.at = name.range.start;
         }
         let count = command.parameters.len();
         let parsed = ParsedLine { arguments: vec![None; count], keys: vec![None; count], ..ParsedLine::default() };
@@ -311,6 +314,9 @@ impl<'r> ArgumentReader<'r> {
         let in_order = |parameter: &&Parameter| parameter.place == ArgumentPosition::InOrder;
         // A nested command is the last parameter, and has no field.
         for (index, parameter) in self.command.parameters.iter().take(fields.len()).take_while(in_order).enumerate() {
+            if parameter.is_optional && self.is_at_named_argument() {
+                break;
+            }
             match self.next(parameter.syntax) {
                 Some(word) => self.read_field(fields, index, &word),
                 None if parameter.is_optional => {}
@@ -321,6 +327,14 @@ impl<'r> ArgumentReader<'r> {
             }
         }
         true
+    }
+
+    /// Returns whether the next word is the keyword or the key of a parameter.
+    fn is_at_named_argument(&self) -> bool {
+        let Some(word) = self.peek() else { return false };
+        let key = word.text.split_once('=').map(|(key, _)| key);
+        let is_named = |it: &Parameter| it.keyword() == Some(word.text) || key.is_some() && it.key() == key;
+        self.command.parameters.iter().any(is_named)
     }
 
     /// Replaces the error about a missing word if the first word is no node: `put a 1` lacks its client, not its

@@ -534,8 +534,8 @@ impl<A> Expander<A> {
                 return refuse("a system file cannot type lines".to_owned(), other.place, help);
             }
             let message = format!("`{}` is not allowed in a system file", other.typed_name);
-            let help =
-                "a system file has `run`, `role`, `console` and settings such as `date`; move this line to the script";
+            let help = "a system file has `run`, `role`, `console`, `driver`, declarations of actions, and settings such as \
+                 `date`; move this line to the script";
             return refuse(message, other.place, help);
         }
         if !self.statements.iter().any(|statement| statement.command.name == RUN) {

@@ -104,7 +104,7 @@ impl<A> LineParser<A> {
         let names: Vec<_> = self.names_at(kind).collect();
         let found = |known: &ConsoleName, end| {
             let entry = &self.table.entries[known.command];
-            Some(FoundCommand { entry, typed_name: known.name, console: Some(known.form), end })
+            Some(FoundCommand { is_implied: false, entry, typed_name: known.name, console: Some(known.form), end })
         };
         if let Some(known) = names.iter().find(|known| known.name == name.text) {
             return found(known, name.range.end);

@@ -20,7 +20,8 @@ impl<A> LineParser<A> {
         if let Some(node) = &typed.node {
             return self.find_at_console(typed, node);
         }
-        if let Some(found) = self.table.entry(typed.name.text, typed.name.range.end) {
+        let named = || self.table.entry(typed.name.text, typed.name.range.end);
+        if let Some(found) = self.implied_command(typed).or_else(named) {
             return Some(found);
         }
         match misplaced_directive(typed) {

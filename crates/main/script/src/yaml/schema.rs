@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use crate::command::{CommandInfo, Phase};
 use crate::directives::{DIRECTIVES, INCLUDE, PARAM, REPEAT, REPEAT_KEYS};
 use crate::may::{MAY, MAY_INFO};
-use crate::notation::{CONSOLE, HEADER, SECTIONS};
+use crate::notation::{HEADER, REPEATED_IN_HEADER, SECTIONS};
 use crate::parameter::{Parameter, Syntax};
 use crate::reference::Role;
 use crate::table::Table;
@@ -55,7 +55,8 @@ pub fn schema<A>(table: &Table<A>) -> Value {
         json!({PARAM: command(PARAM), cluster: command(cluster), network: step_list(""), steps: step_list(WITH_NAMES)});
     for name in HEADER.into_iter().filter(|name| table.find(name).is_some()) {
         let list = json!({"type": "array", "items": command(name)});
-        properties[name] = if name == CONSOLE { json!({"anyOf": [list, command(name)]}) } else { command(name) };
+        properties[name] =
+            if REPEATED_IN_HEADER.contains(&name) { json!({"anyOf": [list, command(name)]}) } else { command(name) };
     }
     json!({
         "$schema": "http://json-schema.org/draft-07/schema#",

@@ -28,7 +28,7 @@ use crate::excerpt::in_backquotes;
 use crate::may::MAY;
 use crate::names::name_given_by;
 use crate::nearest::nearest;
-use crate::notation::{CONSOLE, HEADER, SECTIONS, SKELETON};
+use crate::notation::{HEADER, REPEATED_IN_HEADER, SECTIONS, SKELETON};
 use crate::parameter::Syntax;
 use crate::reference::SourceSpan;
 use crate::source_line::MappedLine;
@@ -111,10 +111,12 @@ impl<A> StepWriter<'_, A> {
         }
     }
 
-    /// Converts a command of the header. A system has several `console` lines, so that key has a list of them.
+    /// Converts a command of the header. A system has several `console` or `action` lines, so these keys have a list of them.
     fn header(&mut self, key: &Text, value: &Node) {
         match &value.content {
-            Content::List(nodes) if key.text == CONSOLE => nodes.iter().for_each(|node| self.step(key, Some(node))),
+            Content::List(nodes) if REPEATED_IN_HEADER.contains(&key.text.as_str()) => {
+                nodes.iter().for_each(|node| self.step(key, Some(node)))
+            }
             _ => self.step(key, Some(value)),
         }
     }

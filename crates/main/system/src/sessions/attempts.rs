@@ -36,6 +36,8 @@ enum AttemptState {
     ResponseLost(Time, Json),
     ResponseArrived(Json),
     Typed,
+    /// This caller has given it to a driver.
+    AtDriver(NodeName),
     /// The request has not reached the node, for this reason.
     NotDelivered(&'static str),
 }
@@ -80,8 +82,25 @@ impl System {
         self.sessions.requests += 1;
         let number = self.sessions.requests;
         let incarnation = self.cluster.incarnation(node);
-        let state = self.send_request(session.client(), node, number, &operation)?;
+        let state = if session.uses_driver {
+            self.send_to_driver(node, number, &operation)?
+        } else {
+            self.send_request(session.client(), node, number, &operation)?
+        };
         Ok(Attempt { node, incarnation, number, operation, gives_up_at, state })
+    }
+
+    /// No fault comes between a client and its driver, just as none comes between a caller and a node.
+    fn send_to_driver(
+        &mut self,
+        client: NodeName,
+        number: u64,
+        operation: &Operation,
+    ) -> Result<AttemptState, RunError> {
+        let caller = self.sessions.driver_callers.entry(client);
+        let caller = *caller.or_insert_with(|| self.cluster.add_caller(&self.settings.clients));
+        self.cluster.call(caller, client, &serde_json::json!(Request::new(operation.clone(), 0, number)), None)?;
+        Ok(AttemptState::AtDriver(caller))
     }
 
     fn send_request(
@@ -127,6 +146,11 @@ impl System {
         let node = attempt.node;
         let now = self.cluster.now();
         let has_died = self.cluster.incarnation(node) != attempt.incarnation || !self.cluster.runs_program(node);
+        if let AttemptState::AtDriver(caller) = attempt.state {
+            for (_, body) in self.cluster.take_answers(caller) {
+                attempt.note(RelayNews::Response(client, body), now);
+            }
+        }
         match &attempt.state {
             AttemptState::NotDelivered(reason) => return Ok(Some(AttemptEnd::Refused((*reason).to_owned()))),
             AttemptState::ResponseArrived(body) => {
@@ -152,7 +176,7 @@ impl System {
                     return Ok(Some(response.into_attempt_end(in_reply_to)));
                 }
             }
-            AttemptState::Relayed | AttemptState::ResponseLost(..) => {}
+            AttemptState::Relayed | AttemptState::AtDriver(_) | AttemptState::ResponseLost(..) => {}
         }
         // A response that was sent before the death still arrives.
         let may_respond = || matches!(attempt.state, AttemptState::Relayed) && self.cluster.is_in_flight(node, client);

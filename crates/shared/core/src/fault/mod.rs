@@ -234,6 +234,11 @@ pub enum DiskFault {
         /// The offset in bytes from the beginning of the file.
         offset: u64,
     },
+    /// A file loses its end. Only supervised programs have this fault.
+    Truncate {
+        /// The number of bytes that stay.
+        length: u64,
+    },
     /// These calls fail with `EIO`. Only supervised programs have this fault.
     Fail(DiskAccess),
     /// Appends fail.
@@ -241,6 +246,13 @@ pub enum DiskFault {
     /// Each sync takes this time.
     Slow {
         /// The duration of a sync.
+        by: Span,
+    },
+    /// Each read, or each write, takes this time. Only supervised programs have this fault.
+    SlowCalls {
+        /// Reads or writes.
+        access: DiskAccess,
+        /// The duration of a call.
         by: Span,
     },
     /// All files are deleted.
@@ -256,11 +268,37 @@ impl fmt::Display for DiskFault {
             Self::Lie => formatter.write_str("lie"),
             Self::Torn => formatter.write_str("torn"),
             Self::Flip { offset } => write!(formatter, "flip {offset}"),
+            Self::Truncate { length } => write!(formatter, "truncate {length}"),
+            Self::SlowCalls { access, by } => write!(formatter, "slow {by} calls={access}"),
             Self::Fail(access) => write!(formatter, "fail {access}"),
             Self::Full => formatter.write_str("full"),
             Self::Slow { by } => write!(formatter, "slow {by}"),
             Self::Wipe => formatter.write_str("wipe"),
             Self::Heal => formatter.write_str("heal"),
+        }
+    }
+}
+
+/// What happens when a node looks up the name of another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LookupFault {
+    /// It gets the address at once.
+    #[default]
+    Heal,
+    /// The name server reports a temporary failure.
+    Fail,
+    /// The name server responds after this time.
+    Slow(Span),
+}
+
+/// Writes the fault as scripts do: `slow 2s`.
+impl fmt::Display for LookupFault {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Heal => formatter.write_str("heal"),
+            Self::Fail => formatter.write_str("fail"),
+            Self::Slow(by) => write!(formatter, "slow {by}"),
         }
     }
 }

@@ -91,6 +91,7 @@ impl Code {
         let is_of_service = matches!(
             self,
             Self::NoService
+                | Self::ActionFailed
                 | Self::Unhealthy
                 | Self::Available
                 | Self::Progress
@@ -204,6 +205,10 @@ codes! {
         WrongResponse = "wrong-response",
         /// The servers have not served a workload in time.
         NoService = "no-service",
+        /// An action, such as `add` or `remove`, has not succeeded in time although no fault was active.
+        ActionFailed = "action-failed",
+        /// The driver of a client has exited.
+        DriverExited = "driver-exited",
         /// `stabilize` has reached its time limit.
         NotConverged = "not-converged",
         /// A blockchain that a command has read is broken.
@@ -367,6 +372,8 @@ codes! {
     }
 
     Undecided, Inconclusive, Script {
+        /// The run cannot tell whether an action has taken effect.
+        ActionInDoubt = "action-in-doubt",
         /// Responses violate the servers' promise, unless a command or a typed line has changed their key.
         UnexplainedChange = "unexplained-change",
         /// A check could neither confirm nor rule out a violation.
@@ -437,6 +444,12 @@ codes! {
     }
 
     Miss, NoEffect, Script {
+        /// A command is meant for a member of the cluster, but its server has been removed, or has not been added yet.
+        NotAMember = "not-a-member",
+        /// `add` names a server that is a member, or still runs.
+        AlreadyAMember = "already-a-member",
+        /// `truncate` has found no file that is longer than the given length.
+        NoLongerFile = "no-longer-file",
         /// A command names a dead node.
         Dead = "dead",
         /// `wipe` names a running server.
@@ -704,6 +717,12 @@ codes! {
     }
 
     Note, NoEffect, Script {
+        /// `restart` has left a removed server down.
+        RemovedStaysDown = "removed-stays-down",
+        /// A node has looked up no name during a fault of its lookups.
+        NoLookup = "no-lookup",
+        /// A slow disk has delayed no read, or no write.
+        NoCallDelayed = "no-call-delayed",
         /// A command would end a server that is dead.
         AlreadyDead = "already-dead",
         /// A command would start a server that is running.
@@ -795,6 +814,10 @@ codes! {
     }
 
     Note, Other, Script {
+        /// A fault keeps an action from succeeding, so it is repeated while the script continues.
+        ActionPending = "action-pending",
+        /// A probe has replaced an adapter at a server, whose request had timed out.
+        AdapterReplaced = "adapter-replaced",
         /// A write has certainly not been applied.
         WriteFailed = "write-failed",
         /// A write may or may not have been applied.

@@ -65,7 +65,7 @@ impl CrashOutcome {
 pub struct DiskSetup {
     /// What survives a power loss.
     pub model: DiskModel,
-    /// Whether reads may have to fail. If not, `pread` needs no stop.
+    /// Whether reads may have to fail, or to take time. If not, `pread` needs no stop.
     pub may_fail_reads: bool,
     /// The number of disk calls of earlier incarnations.
     pub calls: u64,
@@ -84,6 +84,12 @@ pub struct ActiveDiskFaults {
     pub is_full: bool,
     /// How long each sync takes.
     pub sync_time: Option<Span>,
+    /// How long each read takes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_time: Option<Span>,
+    /// How long each write takes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub write_time: Option<Span>,
     /// The calls that fail with `EIO`.
     pub failing: Vec<FailingCalls>,
     /// The power fails just before the call with this number, or the first later one.
@@ -142,7 +148,7 @@ pub enum DiskOrder {
 /// The unit in which a simulated disk writes its cache back.
 pub const PAGE_BYTES: u64 = 4_096;
 
-/// A disk call, or a read that a fault has made fail.
+/// A disk call, or a read that a fault has hit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskCall {
     /// Its number among all calls of the node in the run, from 1. Reads have none.
@@ -202,6 +208,8 @@ pub enum DiskOperation {
 pub enum CallFault {
     /// It has failed with `ENOSPC`.
     Full,
+    /// The disk is full, and has stored only the beginning of this write.
+    Short,
     /// It has failed with `EIO`.
     Fail,
     /// It has reported success, and saved nothing.

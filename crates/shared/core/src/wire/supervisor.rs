@@ -15,7 +15,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 
 use crate::base::{Span, Time};
-use crate::fault::Stall;
+use crate::fault::{LookupFault, Stall};
 use crate::finding::Finding;
 use crate::wire::assertion::{AssertionOutput, AssertionReport};
 use crate::wire::drive::{DriveRequest, DriveResponse};
@@ -112,6 +112,11 @@ pub enum SupervisorOrder {
     Input {
         /// The line.
         text: String,
+    },
+    /// Changes what happens to the lookups of the node.
+    Lookups {
+        /// The fault from now on.
+        fault: LookupFault,
     },
     /// Ask the gateway or the adapter for a part of the server's own state.
     Inspect {
@@ -223,6 +228,8 @@ pub enum Observation {
     Gap(Finding),
     /// A process has read this file in the data directory, or has found it missing, after a crash undid a change of it.
     LossRead(String),
+    /// A fault of lookups has hit its first one.
+    LookupHit,
 }
 
 /// What tells the master whether a program has finished its response to a typed line.

@@ -5,6 +5,7 @@
 
 pub mod intercept;
 mod network;
+mod operator;
 mod selection;
 mod server;
 pub mod simpler;
@@ -23,6 +24,7 @@ use crate::action::intercept::InterceptAction;
 use crate::switches::ScheduleCheck;
 
 pub use network::LinkAction;
+pub use operator::OperatorAction;
 pub use selection::{SelectedLinks, SelectedMessages, SelectedNodes};
 pub use server::{CrashTrigger, ServerAction};
 pub(crate) use server::{Impairment, ProcessAfter};
@@ -47,7 +49,7 @@ pub enum Action {
     #[cfg_attr(not(feature = "processes"), allow(dead_code, reason = "only programs have calls"))]
     Intercept(Box<InterceptAction>),
     /// `disk all sync`
-    SyncDisks,
+    SyncDisks(SelectedNodes),
     /// `printLeader`, which runs the command of `role`.
     PrintLeader,
     /// `stall s1 for 1ms at "main"`
@@ -67,6 +69,10 @@ pub enum Action {
     Link(LinkAction),
     /// A fault of a server's process, clock or disk, or the end of one.
     Server(ServerAction),
+    /// What an operator does.
+    Operator(OperatorAction),
+    /// `awaitActions within 180s`
+    AwaitActions(Span),
     /// `verify durable`
     Verify(ScheduleCheck),
     /// `verify all`
@@ -114,6 +120,7 @@ impl Action {
         match self {
             Self::Link(action) => action.facts().counted_as,
             Self::Server(action) => action.facts().counted_as,
+            Self::Operator(action) => Some(action.counted_as()),
             Self::Intercept(_) => Some("faults at calls"),
             _ => None,
         }
@@ -133,6 +140,7 @@ impl Action {
         match self {
             Self::Link(action) => action.facts().is_tried_alone,
             Self::Server(action) => action.facts().is_tried_alone,
+            Self::Operator(_) => true,
             _ => false,
         }
     }
@@ -147,7 +155,7 @@ impl Action {
             Self::Load(_) => "load",
             Self::Probe(..) | Self::CheckHealth | Self::AwaitHealth => "probe",
             Self::Intercept(_) => "intercept",
-            Self::SyncDisks => "disk",
+            Self::SyncDisks(_) => "disk",
             Self::PrintLeader => "printLeader",
             Self::Stall(_) => "stall",
             Self::BeginPeriod | Self::EndPeriod => "nemesis",
@@ -158,6 +166,8 @@ impl Action {
             Self::Connect(..) => "createConnection",
             Self::Link(action) => action.facts().command,
             Self::Server(action) => action.facts().command,
+            Self::Operator(action) => action.command(),
+            Self::AwaitActions(_) => "awaitActions",
             Self::Verify(_) | Self::VerifyAll => "verify",
             Self::Stabilize => "stabilize",
             Self::User(user) => user.statement.typed_name,
@@ -227,10 +237,13 @@ impl Display for Action {
             Self::Join(client, server) | Self::Connect(client, server) => write!(f, "{command} {client} {server}"),
             Self::Link(action) => action.fmt(f),
             Self::Server(action) => action.fmt(f),
+            Self::Operator(action) => action.fmt(f),
+            Self::AwaitActions(limit) => write!(f, "{command} within {limit}"),
             Self::Verify(check) => write!(f, "{command} {}", check.name()),
             Self::VerifyAll => write!(f, "{command} all"),
             Self::Intercept(action) => action.fmt(f),
-            Self::SyncDisks => write!(f, "{command} all sync"),
+            Self::SyncDisks(SelectedNodes::All) => write!(f, "{command} all sync"),
+            Self::SyncDisks(servers) => write!(f, "{command} {servers} sync"),
             Self::AwaitHealth => write!(f, "{command} timeout=continue"),
             Self::CheckHealth | Self::Stabilize | Self::PrintLeader | Self::Load(None) => f.write_str(command),
             Self::Load(Some(LoadSetting { rate, servers, requests })) => {
@@ -342,6 +355,12 @@ impl Display for KeyOperation {
 impl From<LinkAction> for Action {
     fn from(action: LinkAction) -> Self {
         Self::Link(action)
+    }
+}
+
+impl From<OperatorAction> for Action {
+    fn from(action: OperatorAction) -> Self {
+        Self::Operator(action)
     }
 }
 

@@ -8,7 +8,7 @@ use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
 use splitbrain_core::base::{ClockRate, NodeName, Offset, Span};
-use splitbrain_core::fault::{ClockFault, DiskAccess, DiskFault};
+use splitbrain_core::fault::{ClockFault, DiskAccess, DiskFault, LookupFault};
 use splitbrain_core::wire::program_disk::CrashOutcome;
 use splitbrain_orchestrator::{EXIT_TIME, SimulatedCluster};
 
@@ -51,6 +51,12 @@ pub enum ServerAction {
     Disk(SelectedNodes, DiskFault),
     /// `disk s1 fail syncs in "wal/*"`. The pattern needs no escapes.
     FailFiles(NodeName, DiskAccess, Arc<str>),
+    /// `disk s1 flip 7 in "log"`, or `truncate`. The path needs no escapes.
+    Damage(NodeName, DiskFault, Arc<str>),
+    /// `lookups s1 fail`
+    Lookups(SelectedNodes, LookupFault),
+    /// `restart s1 wait=none address=new`
+    Move(NodeName),
 }
 
 /// A state of a server that lasts until a command heals it.
@@ -58,18 +64,20 @@ pub enum ServerAction {
 pub(crate) enum Impairment {
     PendingCrash,
     FaultyDisk,
+    FaultyLookups,
     Paused,
 }
 
 impl Impairment {
     /// All impairments, in the order in which the end of a schedule heals them.
-    pub const ALL: &[Self] = &[Self::PendingCrash, Self::FaultyDisk, Self::Paused];
+    pub const ALL: &[Self] = &[Self::PendingCrash, Self::FaultyDisk, Self::FaultyLookups, Self::Paused];
 
     /// Returns the action that ends the impairment.
     pub fn heal(self, servers: SelectedNodes) -> ServerAction {
         match self {
             Self::PendingCrash => ServerAction::CancelCrash(servers),
             Self::FaultyDisk => ServerAction::Disk(servers, DiskFault::Heal),
+            Self::FaultyLookups => ServerAction::Lookups(servers, LookupFault::Heal),
             Self::Paused => ServerAction::Resume(servers),
         }
     }
@@ -79,6 +87,7 @@ impl Impairment {
         match self {
             Self::PendingCrash => cluster.has_pending_crash(server),
             Self::FaultyDisk => cluster.has_disk_fault(server),
+            Self::FaultyLookups => cluster.has_lookup_fault(server),
             Self::Paused => cluster.is_paused(server),
         }
     }
@@ -154,7 +163,7 @@ impl ServerFacts {
         let lasting = |counted_as| Self { causes: Some(Impairment::FaultyDisk), ..one_time(counted_as) };
         let caveat = Some("a disk has lost data, which a correct system may not survive");
         match fault {
-            DiskFault::Slow { by } => Self {
+            DiskFault::Slow { by } | DiskFault::SlowCalls { by, .. } => Self {
                 // The syncs of several threads may be queued.
                 aftermath: by.times(3),
                 may_end_server: false,
@@ -166,7 +175,12 @@ impl ServerFacts {
                 Self { process: ProcessAfter::MaybeDown, aftermath: EXIT_TIME, caveat, ..lasting("lost disks") }
             }
             DiskFault::Fail(_) => lasting("failing disks"),
-            DiskFault::Torn | DiskFault::Flip { .. } => one_time("failing disks"),
+            DiskFault::Torn => one_time("failing disks"),
+            DiskFault::Flip { .. } | DiskFault::Truncate { .. } => Self {
+                process: ProcessAfter::MaybeDown,
+                caveat: Some("a file has been damaged, which a correct system may not survive"),
+                ..one_time("damaged files")
+            },
             DiskFault::Wipe => Self { caveat, ..one_time("lost disks") },
             DiskFault::Heal => Self { heals: Some(Impairment::FaultyDisk), uses_disks: true, ..Self::plain("disk") },
         }
@@ -214,7 +228,19 @@ impl ServerAction {
             Self::Resume(_) => ServerFacts { heals: Some(Paused), ..ServerFacts::plain("resume") },
             Self::Nominate(_) => ServerFacts { is_tried_alone: true, ..ServerFacts::plain("nominate") },
             Self::Clock(_, fault) => ServerFacts::of_clock(*fault),
-            Self::Disk(_, fault) => ServerFacts::of_disk(fault),
+            Self::Disk(_, fault) | Self::Damage(_, fault, _) => ServerFacts::of_disk(fault),
+            Self::Lookups(_, LookupFault::Heal) => {
+                ServerFacts { heals: Some(Impairment::FaultyLookups), ..ServerFacts::plain("lookups") }
+            }
+            Self::Lookups(..) => ServerFacts {
+                causes: Some(Impairment::FaultyLookups),
+                ..ServerFacts::fault("lookups", "faulty lookups")
+            },
+            Self::Move(_) => ServerFacts {
+                process: MaybeDown,
+                is_tried_alone: false,
+                ..ServerFacts::fault("restart", "new addresses")
+            },
             Self::FailFiles(_, access, _) => {
                 ServerFacts { is_tried_alone: true, ..ServerFacts::of_disk(&DiskFault::Fail(*access)) }
             }
@@ -254,11 +280,18 @@ impl ServerAction {
     pub(crate) fn targets(&self) -> SelectedNodes {
         use ServerAction::*;
         match self {
-            CrashAt(node, _) | Nominate(node) | Clock(node, _) | FailFiles(node, ..) => (*node).into(),
+            CrashAt(node, _)
+            | Nominate(node)
+            | Clock(node, _)
+            | FailFiles(node, ..)
+            | Damage(node, ..)
+            | Move(node) => (*node).into(),
             Crash(nodes) | CancelCrash(nodes) | Kill(nodes) | Stop { servers: nodes, .. } | Disk(nodes, _) => {
                 nodes.clone()
             }
-            Restart(nodes) | RestartWithoutWait(nodes) | Pause(nodes) | Resume(nodes) => nodes.clone(),
+            Restart(nodes) | RestartWithoutWait(nodes) | Pause(nodes) | Resume(nodes) | Lookups(nodes, _) => {
+                nodes.clone()
+            }
             RestartWithin(_) => SelectedNodes::All,
         }
     }
@@ -279,7 +312,7 @@ impl ServerAction {
             Stop { is_graceful: false, .. } => vec![Stop { servers: others.into(), is_graceful: false }, stop],
             Disk(_, DiskFault::Heal) => vec![self],
             Disk(_, fault) => vec![Disk(others.into(), fault)],
-            CrashAt(..) | Clock(..) | FailFiles(..) => Vec::new(),
+            CrashAt(..) | Clock(..) | FailFiles(..) | Damage(..) => Vec::new(),
             Stop { is_graceful: true, .. }
             | CancelCrash(_)
             | RestartWithin(_)
@@ -287,6 +320,8 @@ impl ServerAction {
             | RestartWithoutWait(_)
             | Pause(_)
             | Resume(_)
+            | Lookups(..)
+            | Move(_)
             | Nominate(_) => vec![self],
         };
         actions.retain(|action| !action.targets().among(servers).is_empty());
@@ -315,7 +350,15 @@ impl ServerAction {
             Disk(servers, DiskFault::Slow { by }) => {
                 shorter(*by).map(|by| Disk(servers.clone(), DiskFault::Slow { by })).collect()
             }
-            Disk(..) | FailFiles(..) | Nominate(_) | Clock(..) | Stop { .. } | RestartWithin(_) => Vec::new(),
+            Move(server) => vec![RestartWithoutWait((*server).into())],
+            Disk(..)
+            | FailFiles(..)
+            | Damage(..)
+            | Lookups(..)
+            | Nominate(_)
+            | Clock(..)
+            | Stop { .. }
+            | RestartWithin(_) => Vec::new(),
         }
     }
 }
@@ -344,6 +387,9 @@ impl Display for ServerAction {
             Self::RestartWithin(limit) => write!(f, " within {limit}"),
             Self::CancelCrash(_) => f.write_str(" off"),
             Self::Disk(_, fault) => write!(f, " {fault}"),
+            Self::Damage(_, fault, file) => write!(f, " {fault} in \"{file}\""),
+            Self::Lookups(_, fault) => write!(f, " {fault}"),
+            Self::Move(_) => f.write_str(" wait=none address=new"),
             Self::FailFiles(_, access, files) => write!(f, " fail {access} in \"{files}\""),
             _ => Ok(()),
         }

@@ -18,7 +18,7 @@ impl FaultDeck {
     /// Returns the faults that a search may draw, if there are any. Seeds favor different ones.
     pub fn new(stage: &mut Stage<'_>) -> Option<Self> {
         let mut faults = Vec::new();
-        for form in episode_faults(stage.shape, &stage.kinds) {
+        for form in episode_faults(&stage.shape, &stage.kinds) {
             let weight = form.weight * stage.rng.one_of(&[16, 32, 64]);
             faults.push(WeightedFault { weight, form });
         }

@@ -11,7 +11,7 @@ use crate::faults::stage::{Halt, MILLISECOND, Stage, two_digits};
 /// Draws the speeds of links and disks for a whole window. Slow ones widen the gaps in which faults do harm.
 pub fn draw_environment(stage: &mut Stage<'_>) -> Result<(), Halt> {
     let slow = Span(stage.scale.0 / 100).min(Span::milliseconds(10));
-    if has_peers(stage.shape)
+    if has_peers(&stage.shape)
         && (stage.kinds.contains(&NETWORK) || stage.kinds.contains(&PACKETS))
         && stage.rng.one_in(3)
     {
@@ -20,7 +20,7 @@ pub fn draw_environment(stage: &mut Stage<'_>) -> Result<(), Halt> {
         let jitter = if reorders { Some(stage.latency) } else { None };
         stage.perform(LinkAction::Delay { nodes: SelectedNodes::All, delay: stage.latency, jitter })?;
     }
-    if has_peers(stage.shape) && stage.kinds.contains(&PACKETS) {
+    if has_peers(&stage.shape) && stage.kinds.contains(&PACKETS) {
         if stage.shape.has_packets && stage.rng.one_in(3) {
             let megabits = stage.rng.one_of(&[2, 10, 100]);
             stage.run.count("segmented networks");

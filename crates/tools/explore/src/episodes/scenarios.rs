@@ -9,8 +9,8 @@ use splitbrain_core::fault::DiskFault;
 use crate::action::{SelectedNodes, ServerAction};
 use crate::episodes::deck::FaultDeck;
 use crate::faults::definition::Effect;
-use crate::faults::kinds::{CLOCKS, DISKS, NETWORK, PACKETS, POWER};
-use crate::faults::load::BATCH_REQUESTS;
+use crate::faults::kinds::{ACTIONS, ADDRESSES, CLOCKS, DAMAGE, DISKS, MEMBERS, NETWORK, PACKETS, POWER, UPGRADES};
+use crate::faults::load::{BATCH_REQUESTS, MAX_PAGE_REQUESTS};
 use crate::faults::stage::{Halt, Stage};
 use crate::faults::{clocks, disks, leaders, network, power, restarts};
 use crate::run::traffic::Cue;
@@ -21,8 +21,6 @@ const MAX_STRIKES: usize = 5;
 const MAX_OUTAGE: Span = Span::seconds(100);
 /// The requests in one failover time that overflow small queues and pools.
 const BACKLOG_REQUESTS: u64 = 200;
-/// The most writes that are sent to fill a page of a log.
-const MAX_TEARING_REQUESTS: u64 = 200;
 /// The most crashes that aim at such writes. About one in three tears its write.
 const MAX_TEARS: usize = 4;
 /// The steps in which a follower installs a snapshot: it syncs its term, the file, the directory, and the log.
@@ -99,6 +97,16 @@ pub static SCENARIOS: &[Scenario] = &[
         name: "stalled leaders",
         play: |episode| episode.stall_leader(),
         weight: |stage| if stage.is_cluster() && stage.kinds.contains(&DISKS) { 6 } else { 0 },
+    },
+    Scenario {
+        name: "maintenance",
+        play: |episode| episode.maintain(),
+        weight: |stage| {
+            let kinds =
+                [&ADDRESSES, &ACTIONS, &UPGRADES, &MEMBERS].into_iter().filter(|kind| stage.kinds.contains(kind));
+            // Whoever asks for damage wants it in most schedules.
+            30 * kinds.count() as u64 + 100 * u64::from(stage.kinds.contains(&DAMAGE))
+        },
     },
     Scenario {
         name: "backlogs",
@@ -383,7 +391,7 @@ impl Episode<'_, '_> {
         let stage = &mut *self.stage;
         stage.address(&[leader]);
         power::slow_down_syncs(stage, SelectedNodes::All)?;
-        let mut requests = MAX_TEARING_REQUESTS;
+        let mut requests = MAX_PAGE_REQUESTS;
         for _ in 0..MAX_TEARS {
             let Some(server) = stage.await_tearable_write(requests)? else { break };
             stage.perform(ServerAction::Disk(server.into(), DiskFault::Torn))?;
@@ -441,6 +449,12 @@ impl Episode<'_, '_> {
         self.stage.address(&[leader]);
         self.stage.spread_load(BACKLOG_REQUESTS, self.stage.scale)?;
         self.stage.wait(self.stage.scale)
+    }
+
+    /// Changes the members, the version, an address or a file, or performs an action.
+    fn maintain(&mut self) -> Result<(), Halt> {
+        let target = self.draw_target(None)?;
+        self.faults.strike(self.stage, target, |effect| effect == Effect::Maintains)
     }
 
     /// Takes a server away for much longer than a failover takes.

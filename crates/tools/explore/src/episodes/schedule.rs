@@ -12,7 +12,7 @@ use crate::episodes::deck::FaultDeck;
 use crate::episodes::environment::draw_environment;
 use crate::episodes::series;
 use crate::faults::activity::ActivityObserver;
-use crate::faults::kinds::{DISKS, NETWORK, PROCESSES};
+use crate::faults::kinds::{DISKS, MEMBERS, NETWORK, PROCESSES};
 use crate::faults::stage::{Halt, MILLISECOND, Stage, SteeredLoad};
 use crate::nemesis::program::{KIND_CYCLE, ProgramSchedule};
 use crate::plan::Plan;
@@ -92,6 +92,8 @@ impl EpisodeRun<'_> {
         let spares_servers =
             self.seed % KIND_CYCLE == 4 && schedule.cluster.servers.len() > 1 && schedule.kinds.contains(&NETWORK);
         let kinds = if spares_servers { schedule.kinds.without(&PROCESSES) } else { schedule.kinds_of_seed(self.seed) };
+        // The check of a majority names its servers in advance.
+        let kinds = if self.liveness.of_majority { kinds.without(&MEMBERS) } else { kinds };
         let rate = rng.one_of(&[200, 500]);
         let clients = if spares_servers { 20 } else { 10 };
         let plan = if self.has_faults { schedule.plan_for_seed(self.seed) } else { schedule.plan.with_seed(self.seed) };
@@ -110,7 +112,7 @@ impl EpisodeRun<'_> {
         let mut stage = Stage {
             run,
             plan: &plan,
-            shape: &schedule.cluster,
+            shape: schedule.cluster.clone(),
             kinds,
             compacts: self.calibration.compacts,
             episodes: 0,
@@ -127,6 +129,7 @@ impl EpisodeRun<'_> {
             may_fail_reads,
             slots: Vec::new(),
             active: Vec::new(),
+            actions: Vec::new(),
             hit: BTreeSet::new(),
             needs_restart: BTreeSet::new(),
             needs_reboot: BTreeSet::new(),

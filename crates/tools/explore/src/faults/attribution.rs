@@ -2,10 +2,10 @@
 
 use splitbrain_core::fault::{ClockFault, DiskFault};
 
-use crate::action::{Action, LinkAction, ServerAction};
+use crate::action::{Action, LinkAction, OperatorAction, ServerAction};
 use crate::faults::kinds::{
-    CLOCKS, DATA_LOSS, DISKS, DRIFT, FaultKind, FaultKinds, NETWORK, PACKETS, POWER, PROCESSES, RESETS, STOPS, SYNCS,
-    THREADS,
+    ACTIONS, ADDRESSES, CLOCKS, DAMAGE, DATA_LOSS, DISKS, DRIFT, FaultKind, FaultKinds, MEMBERS, NAMES, NETWORK,
+    PACKETS, POWER, PROCESSES, RESETS, STOPS, SYNCS, THREADS, UPGRADES,
 };
 use crate::faults::testbed::MAX_DELAY;
 use crate::plan::{Origin, Plan};
@@ -28,6 +28,9 @@ fn kind_of(action: &Action, has_packets: bool) -> Option<&'static FaultKind> {
         _ if !action.is_fault() => None,
         Action::Link(action) => Some(kind_of_link_fault(action, has_packets)),
         Action::Server(action) => Some(kind_of_server_fault(action)),
+        Action::Operator(OperatorAction::Add(_) | OperatorAction::Remove(_)) => Some(&MEMBERS),
+        Action::Operator(OperatorAction::Upgrade(_)) => Some(&UPGRADES),
+        Action::Operator(OperatorAction::Perform(..)) => Some(&ACTIONS),
         _ => None,
     }
 }
@@ -47,6 +50,9 @@ fn kind_of_server_fault(action: &ServerAction) -> &'static FaultKind {
     match action {
         _ if action.fails_syncs() => &SYNCS,
         Stop { .. } => &STOPS,
+        Lookups(..) => &NAMES,
+        Move(_) => &ADDRESSES,
+        Damage(..) => &DAMAGE,
         Clock(_, ClockFault::Jump { .. }) => &CLOCKS,
         Clock(_, ClockFault::Rate { .. }) => &DRIFT,
         Disk(_, DiskFault::Slow { by }) if *by <= MAX_DELAY => &POWER,

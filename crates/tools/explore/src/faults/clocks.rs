@@ -71,7 +71,7 @@ fn episode_clock_drift(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Ha
 /// Sets the date of a server back and that of the others ahead, so that they disagree about its lease.
 pub fn skew_clocks(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     let distance = draw_jump(stage);
-    for &server in &stage.shape.servers {
+    for server in stage.shape.servers.clone() {
         let offset = if server == target { Offset::Back(distance) } else { Offset::Ahead(distance) };
         stage.inject(ServerAction::Clock(server, ClockFault::Jump { offset }))?;
     }
@@ -84,7 +84,7 @@ fn draw_jump(stage: &mut Stage<'_>) -> Span {
 }
 
 fn maybe_isolate(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
-    if stage.kinds.contains(&NETWORK) && has_links(stage.shape) && stage.rng.one_in(2) {
+    if stage.kinds.contains(&NETWORK) && has_links(&stage.shape) && stage.rng.one_in(2) {
         let any = stage.rng.one_of(&stage.shape.servers);
         let isolated = stage.rng.one_of(&[target, any]);
         episode_partition(stage, isolated)?;

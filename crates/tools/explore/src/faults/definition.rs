@@ -53,4 +53,6 @@ pub enum Effect {
     DiskError,
     /// It goes on, and the others may still hear from it.
     Disturbs,
+    /// An operator works on the cluster, or a file is damaged. The fault has its own outline, and heals all faults.
+    Maintains,
 }

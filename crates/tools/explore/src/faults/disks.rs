@@ -82,7 +82,8 @@ const FULL_DISK: Fault = Fault {
 
 fn episode_full_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     let servers = draw_disks(stage, target);
-    stage.inject(ServerAction::Disk(servers.into(), DiskFault::Full))?;
+    stage.inject(ServerAction::Disk(servers.clone().into(), DiskFault::Full))?;
+    stage.fill_last_pages(&servers)?;
     stage.send_rounds(2)
 }
 
@@ -146,7 +147,7 @@ pub fn fail_compaction(stage: &mut Stage<'_>, servers: &[NodeName]) -> Result<()
     Ok(())
 }
 
-/// A program's syncs block, often for longer than a failover takes.
+/// A program's syncs, writes or reads block, often for longer than a failover takes.
 const STALLED_DISK: Fault = Fault {
     kind: Some(&DISKS),
     rapid: None,
@@ -169,7 +170,13 @@ pub fn episode_stalled_disk(stage: &mut Stage<'_>, target: NodeName) -> Result<(
     let has_workload = stage.plan.actions().any(|action| action.workload_time().is_some());
     let max = if has_workload && stage.load.is_none() { max.min(MAX_EPISODE_DELAY) } else { max };
     let by = stage.draw_time(Span(max.0 / 5), max);
-    stage.inject(ServerAction::Disk(target.into(), DiskFault::Slow { by }))?;
+    let faults = [
+        (4, DiskFault::Slow { by }),
+        (2, DiskFault::SlowCalls { access: DiskAccess::Writes, by }),
+        (u64::from(stage.may_fail_reads), DiskFault::SlowCalls { access: DiskAccess::Reads, by }),
+    ];
+    let fault = stage.rng.weighted(&faults);
+    stage.inject(ServerAction::Disk(target.into(), fault))?;
     stage.burst(10)
 }
 

@@ -31,11 +31,42 @@ enum KindTrait {
     NeedsDisks,
     NeedsSockets,
     HitsNetwork,
+    /// The script or its system file must say something.
+    Needs(Declaration),
+}
+
+/// What a system file says of a system, if a kind of faults depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Declaration {
+    OwnAddresses,
+    ChangingAddresses,
+    MemberChange,
+    Upgrade,
+    OtherAction,
+}
+
+impl Declaration {
+    /// Returns what the servers lack for it, as the object of "requires".
+    fn unmet_need(self, cluster: &ClusterShape) -> Option<&'static str> {
+        let operations = &cluster.operations;
+        let (is_met, need) = match self {
+            Self::OwnAddresses => (operations.has_own_addresses, "servers with `network=ip`"),
+            Self::ChangingAddresses => (operations.has_changing_addresses, "servers with `addresses=changing`"),
+            Self::MemberChange => {
+                (operations.can_add || operations.can_remove, "a system with `add` or `remove`, and only one `run`")
+            }
+            Self::Upgrade => (operations.can_upgrade, "a system with an `upgrade` line"),
+            Self::OtherAction => (!operations.actions.is_empty(), "a system with an `action` line"),
+        };
+        (!is_met).then_some(need)
+    }
 }
 
 /// All kinds, the milder ones first.
-pub(crate) static KINDS: &[&FaultKind] =
-    &[&NETWORK, &RESETS, &PACKETS, &CLOCKS, &PROCESSES, &STOPS, &POWER, &SYNCS, &DISKS, &THREADS, &DRIFT, &DATA_LOSS];
+pub(crate) static KINDS: &[&FaultKind] = &[
+    &NETWORK, &RESETS, &PACKETS, &CLOCKS, &NAMES, &PROCESSES, &STOPS, &ADDRESSES, &ACTIONS, &UPGRADES, &MEMBERS,
+    &POWER, &SYNCS, &DISKS, &THREADS, &DRIFT, &DAMAGE, &DATA_LOSS,
+];
 
 pub static NETWORK: FaultKind = FaultKind {
     name: "network",
@@ -61,6 +92,13 @@ pub static CLOCKS: FaultKind = FaultKind {
     implies: &[],
     traits: &[KindTrait::NeedsEpisodes],
 };
+pub static NAMES: FaultKind = FaultKind {
+    name: "names",
+    help: "lets the lookups of names fail or take time",
+    implies: &[],
+    traits: &[KindTrait::Needs(Declaration::OwnAddresses), KindTrait::NeedsSockets, KindTrait::NeedsEpisodes],
+};
+
 pub static PROCESSES: FaultKind =
     FaultKind { name: "processes", help: "pauses, kills and restarts servers", implies: &[], traits: &[] };
 pub static STOPS: FaultKind = FaultKind {
@@ -69,6 +107,34 @@ pub static STOPS: FaultKind = FaultKind {
     implies: &[&PROCESSES],
     traits: &[KindTrait::NeedsSockets, KindTrait::NeedsEpisodes],
 };
+pub static ADDRESSES: FaultKind = FaultKind {
+    name: "addresses",
+    help: "restarts a server with a new address",
+    implies: &[&PROCESSES],
+    traits: &[KindTrait::Needs(Declaration::ChangingAddresses), KindTrait::NeedsSockets, KindTrait::NeedsEpisodes],
+};
+
+pub static ACTIONS: FaultKind = FaultKind {
+    name: "actions",
+    help: "performs the declared actions, such as a compaction",
+    implies: &[],
+    traits: &[KindTrait::Needs(Declaration::OtherAction), KindTrait::NeedsSockets, KindTrait::NeedsEpisodes],
+};
+
+pub static UPGRADES: FaultKind = FaultKind {
+    name: "upgrades",
+    help: "upgrades the servers one by one",
+    implies: &[],
+    traits: &[KindTrait::Needs(Declaration::Upgrade), KindTrait::NeedsSockets, KindTrait::NeedsEpisodes],
+};
+
+pub static MEMBERS: FaultKind = FaultKind {
+    name: "members",
+    help: "adds and removes servers",
+    implies: &[],
+    traits: &[KindTrait::Needs(Declaration::MemberChange), KindTrait::NeedsSockets, KindTrait::NeedsEpisodes],
+};
+
 pub static POWER: FaultKind = FaultKind {
     name: "power",
     help: "crashes one or all servers as in a power failure, so that unsynced writes are lost, and slows down disks",
@@ -101,6 +167,13 @@ pub static DRIFT: FaultKind = FaultKind {
     implies: &[],
     traits: &[KindTrait::OptIn, KindTrait::NeedsEpisodes],
 };
+pub static DAMAGE: FaultKind = FaultKind {
+    name: "damage",
+    help: "flips a bit in a file of one server, or truncates it, which plain Raft does not survive",
+    implies: &[&PROCESSES],
+    traits: &[KindTrait::OptIn, KindTrait::NeedsEpisodes, KindTrait::NeedsDisks],
+};
+
 pub static DATA_LOSS: FaultKind = FaultKind {
     name: "data-loss",
     help: "wipes one disk or lets it lie about syncs, so a correct system may lose data",
@@ -135,7 +208,9 @@ impl FaultKind {
         if self.has(KindTrait::NeedsDisks) && !cluster.support.can_lose_power {
             return Some("servers in virtual time that are supervised or report their writes");
         }
-        None
+        self.traits
+            .iter()
+            .find_map(|it| if let KindTrait::Needs(needed) = it { needed.unmet_need(cluster) } else { None })
     }
 
     /// Returns why a search leaves it out, unless the user has named it.

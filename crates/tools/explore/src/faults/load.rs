@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use splitbrain_checker::history::Call;
 use splitbrain_commands::LoadRequests;
 use splitbrain_core::base::{NodeName, Span};
+use splitbrain_orchestrator::SimulatedCluster;
 
 use crate::action::{Action, LoadSetting};
 use crate::faults::activity::ActivityObserver;
@@ -16,6 +17,9 @@ use crate::run::traffic::Cue;
 
 /// The most requests that are sent to make servers compact their files.
 pub const MAX_COMPACTION_REQUESTS: u64 = 1_000;
+/// The most writes that are sent to fill a page of a log.
+pub const MAX_PAGE_REQUESTS: u64 = 200;
+
 /// After each so many requests of a long burst, some write must have succeeded.
 pub const BATCH_REQUESTS: u64 = 50;
 /// The requests in one failover time while nothing is awaited.
@@ -150,6 +154,30 @@ impl Stage<'_> {
         self.lower_load()?;
         self.wait_until(self.scale.times(2), &mut |_| observer.rare_events() >= awaited)?;
         self.wait_some_hops()
+    }
+
+    /// Waits until an action that has just been ordered has got somewhere: often only its first messages are in flight.
+    pub fn await_action_progress(&mut self) -> Result<(), Halt> {
+        match self.rng.below(3) {
+            0 => self.await_rare_event(),
+            1 => {
+                let time = self.draw_time(self.latency, self.scale);
+                self.idle(time)
+            }
+            _ => {
+                self.lower_load()?;
+                self.wait(self.latency)?;
+                self.wait_some_hops()
+            }
+        }
+    }
+
+    /// Sends writes until a full disk has refused one. Those that fit into the last page of a file still succeed.
+    pub fn fill_last_pages(&mut self, servers: &[NodeName]) -> Result<(), Halt> {
+        let has_failed = |cluster: &SimulatedCluster| servers.iter().any(|server| cluster.has_met_disk_error(*server));
+        self.set_load(u64::MAX, LoadRequests::Writes)?;
+        let limit = self.scale.times(4).max(Span::seconds(2));
+        self.wait_until(self.time_for(MAX_PAGE_REQUESTS).min(limit), &mut |cluster| has_failed(cluster))
     }
 
     /// Sends requests until a server begins to compact its files, and returns that server. If that cannot be expected,

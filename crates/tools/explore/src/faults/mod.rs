@@ -25,10 +25,13 @@ pub mod shape;
 
 // The faults, by topic.
 pub mod clocks;
+mod damage;
 pub mod disks;
 pub mod leaders;
 mod messages;
+mod names;
 pub mod network;
+mod operator;
 pub mod power;
 mod processes;
 
@@ -55,6 +58,9 @@ fn all_faults() -> impl Iterator<Item = &'static Fault> {
         disks::FAULTS,
         leaders::FAULTS,
         power::FAULTS,
+        names::FAULTS,
+        operator::FAULTS,
+        damage::FAULTS,
     ];
     topics.into_iter().flatten()
 }

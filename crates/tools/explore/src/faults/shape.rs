@@ -1,5 +1,8 @@
 //! What a search knows about its cluster, and the conditions under which a fault applies to one.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use splitbrain_core::base::{NamedServices, NodeName};
 
 use crate::run::live::ServerSupport;
@@ -22,6 +25,24 @@ pub struct ClusterShape {
     /// Whether messages are IP packets, which have no types.
     pub has_packets: bool,
     pub support: ServerSupport,
+    pub operations: Operations,
+}
+
+/// What the script lets a search do to the cluster, besides faults that need no description.
+#[derive(Clone, Debug, Default)]
+pub struct Operations {
+    pub has_own_addresses: bool,
+    pub has_changing_addresses: bool,
+    pub can_add: bool,
+    pub can_remove: bool,
+    pub can_upgrade: bool,
+    /// The names of the other actions.
+    pub actions: Vec<Arc<str>>,
+    /// The servers that the script names in or after its faults, which must stay members.
+    pub named_servers: BTreeSet<NodeName>,
+    /// The number of servers before the faults, and the greatest number in the name of any server of the script.
+    pub size: usize,
+    pub last_number: u32,
 }
 
 impl ClusterShape {

@@ -6,9 +6,9 @@ use splitbrain_commands::{ServiceGoal, WaitEnd};
 use splitbrain_core::base::{NodeName, Rng, Span, Time};
 use splitbrain_orchestrator::SimulatedCluster;
 
-use crate::action::{Action, LinkAction, LoadSetting, SelectedLinks, ServerAction};
+use crate::action::{Action, LinkAction, LoadSetting, OperatorAction, SelectedLinks, ServerAction};
 use crate::faults::activity::ActivityObserver;
-use crate::faults::kinds::{FaultKinds, RESETS};
+use crate::faults::kinds::{FaultKinds, MEMBERS, RESETS};
 use crate::faults::shape::ClusterShape;
 use crate::plan::windows::FaultSlot;
 use crate::plan::{Plan, takes_time};
@@ -67,7 +67,8 @@ impl EventTrigger {
 pub struct Stage<'r> {
     pub run: &'r mut LiveRun,
     pub plan: &'r Plan,
-    pub shape: &'r ClusterShape,
+    /// Its servers are the present members.
+    pub shape: ClusterShape,
     pub kinds: FaultKinds,
     pub rng: Rng,
     pub traffic: TrafficObserver,
@@ -94,6 +95,8 @@ pub struct Stage<'r> {
     pub slots: Vec<FaultSlot>,
     /// The faults that need a heal other than a restart, oldest first.
     pub active: Vec<Action>,
+    /// The actions of the whole run, oldest first.
+    pub actions: Vec<OperatorAction>,
     /// The servers that faults have hit in this window. Others are down because the script says so.
     pub hit: BTreeSet<NodeName>,
     /// The servers that may have got a disk error since their start, after which they need not serve.
@@ -152,7 +155,9 @@ impl Stage<'_> {
             if let Some(slot) = self.slots.first_mut() {
                 slot.time.0 = slot.time.0.saturating_sub(waited.0);
             }
-            if let Some(server) = target(self.run.cluster())
+            let reached = target(self.run.cluster());
+            self.follow_members();
+            if let Some(server) = reached
                 && let Some(trigger) = self.trigger.take()
                 && self.shape.servers.contains(&server)
             {
@@ -196,6 +201,9 @@ impl Stage<'_> {
             if action.facts().may_end_server {
                 self.hit.extend(servers.into_iter().filter(|server| self.run.cluster().is_alive(*server)));
             }
+        }
+        if let Action::Operator(action) = &fault {
+            self.actions.push(action.clone());
         }
         let performed = match &fault {
             Action::Server(action) => action
@@ -306,6 +314,18 @@ impl Stage<'_> {
             self.inject(ServerAction::Crash(crashed.into()))?;
         }
         if killed.is_empty() { Ok(()) } else { self.inject(ServerAction::Kill(killed.into())) }
+    }
+
+    /// Lets later faults aim at the servers that the search has added, and spare those that it has removed.
+    pub fn follow_members(&mut self) {
+        if self.kinds.contains(&MEMBERS) && !self.actions.is_empty() {
+            self.shape.servers = self.run.runner.servers();
+        }
+    }
+
+    /// Returns the time within which the servers must recover.
+    pub fn recovery_limit(&self) -> Span {
+        self.plan.recovery.as_ref().expect("episodes have a recovery").limit
     }
 
     pub fn others(&self, one: NodeName) -> Vec<NodeName> {

@@ -9,6 +9,7 @@
 //!
 //! Deliberately missing: learning from earlier schedules. A seed names its schedule.
 
+mod declarations;
 pub mod machines;
 mod operations;
 pub mod program;

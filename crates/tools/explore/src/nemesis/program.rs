@@ -15,6 +15,7 @@ use crate::faults::rapid_faults;
 use crate::faults::shape::ClusterShape;
 use crate::faults::testbed::Testbed;
 use crate::nemesis::Nemesis;
+use crate::nemesis::declarations::operations_of;
 use crate::plan::windows::{DEFAULT_FAULT_TIME, RECOVERY_TIME, SlotFaults, WindowKind};
 use crate::plan::{Origin, Plan, PlanLine, takes_time};
 use crate::run::failure::{FailureCause, ScheduleFailure};
@@ -90,12 +91,19 @@ impl ProgramSchedule {
         let plan = plan.with_windows()?;
         let nodes: BTreeSet<_> =
             plan.actions().take(plan.first_slot().position).flat_map(Action::joined_nodes).collect();
-        let (servers, clients) = nodes.into_iter().partition(|node| node.is_server());
+        let (servers, clients): (Vec<_>, Vec<_>) = nodes.into_iter().partition(|node| node.is_server());
         let statements = plan.statements_before_periods();
         let has_packets = networked_program(&statements).is_some();
         let client_hosts = if has_packets { clients } else { Vec::new() };
-        let cluster =
-            ClusterShape { servers, services: plan.services(), client_hosts, has_packets, ..ClusterShape::default() };
+        let operations = operations_of(&plan, servers.len());
+        let cluster = ClusterShape {
+            servers,
+            services: plan.services(),
+            client_hosts,
+            has_packets,
+            operations,
+            ..ClusterShape::default()
+        };
         if kinds.contains(&THREADS) {
             check_stalls(&plan)?;
         }

@@ -61,7 +61,7 @@ impl PlanLine {
             Action::User(user) => risk_of_statement(&user.statement),
             Action::Link(action) => risk_of_link_action(action),
             Action::Server(action) => risk_of_server_action(action),
-            Action::Intercept(_) | Action::Stall(_) | Action::PrintLeader => MissRisk::Always,
+            Action::Intercept(_) | Action::Operator(_) | Action::Stall(_) | Action::PrintLeader => MissRisk::Always,
             _ => MissRisk::Never,
         }
     }
@@ -88,7 +88,7 @@ fn risk_of_link_action(action: &LinkAction) -> MissRisk {
 fn risk_of_server_action(action: &ServerAction) -> MissRisk {
     use ServerAction::*;
     match action {
-        CrashAt(..) | Disk(_, DiskFault::Wipe | DiskFault::Flip { .. }) => MissRisk::Always,
+        CrashAt(..) | Damage(..) | Disk(_, DiskFault::Wipe) => MissRisk::Always,
         Pause(_) | Nominate(_) => MissRisk::WhileServerIsDead,
         Stop { .. } => MissRisk::WhileServerIsDown,
         _ => MissRisk::Never,

@@ -44,7 +44,7 @@ impl Plan {
                 }
                 _ if action.facts().heals == Some(Impairment::FaultyDisk) => failing.remove(servers),
                 Crash(_) => unsynced.remove(servers),
-                Kill(_) | RestartWithoutWait(_) if !unsynced.among(servers).is_empty() => return true,
+                Kill(_) | RestartWithoutWait(_) | Move(_) if !unsynced.among(servers).is_empty() => return true,
                 RestartWithoutWait(_) => unsynced.named.extend(failing.among(servers)),
                 _ => {}
             }
@@ -80,6 +80,11 @@ impl Plan {
         }
         let restart_limit = self.recovery.as_ref().map(|recovery| recovery.limit);
         actions.extend(damage.heals(restart_limit));
+        if let Some(limit) = restart_limit
+            && window.iter().any(|line| matches!(line.action, Action::Operator(_)))
+        {
+            actions.push(Action::AwaitActions(limit));
+        }
         if self.has_health_check() {
             actions.push(Action::CheckHealth);
         }
@@ -136,7 +141,9 @@ impl Damage {
             self.needs_reboot.extend(servers.clone().among(&[]));
         }
         match action {
-            ServerAction::Restart(_) | ServerAction::RestartWithoutWait(_) => self.note_restart(servers),
+            ServerAction::Restart(_) | ServerAction::RestartWithoutWait(_) | ServerAction::Move(_) => {
+                self.note_restart(servers)
+            }
             ServerAction::Clock(node, fault) => self.note_clock(*node, *fault),
             _ => {}
         }

@@ -12,7 +12,7 @@ use splitbrain_commands::{FaultMark, Statement};
 use splitbrain_core::base::Span;
 use splitbrain_script::{Nested, Phase};
 
-use crate::action::{Action, total_wait};
+use crate::action::{Action, SelectedNodes, total_wait};
 use crate::error::SearchSetupError;
 use crate::plan::{Origin, Plan, PlanLine, is_check, is_exec};
 
@@ -151,7 +151,7 @@ impl Plan {
         // A sync needs a server.
         let first_server = self.lines.iter().position(starts_servers).unwrap_or_default();
         let index = first_request.unwrap_or(end).max(first_server + 1);
-        self.insert(index, PlanLine::user(Action::SyncDisks));
+        self.insert(index, PlanLine::user(Action::SyncDisks(SelectedNodes::All)));
     }
 
     pub(crate) fn has_periods(&self) -> bool {

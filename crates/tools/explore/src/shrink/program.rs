@@ -3,7 +3,7 @@
 use splitbrain_core::base::Span;
 use splitbrain_core::fault::StallCommand;
 
-use crate::action::{Action, ServerAction, WorkloadSetup, total_wait};
+use crate::action::{Action, SelectedNodes, ServerAction, WorkloadSetup, total_wait};
 use crate::nemesis::program::{ProgramSchedule, TAILS};
 use crate::plan::windows::{RECOVERY_TIME, SlotFaults};
 use crate::plan::{Plan, PlanLine};
@@ -120,7 +120,7 @@ fn without_disks(plan: &Plan) -> Option<Plan> {
     let uses_disks = |action: &Action| matches!(action, Action::Server(action) if action.facts().uses_disks);
     let has_user_faults =
         |line: &PlanLine| line.statement().is_some_and(|it| ["crash", "intercept"].contains(&it.command.name));
-    let index = plan.actions().position(|action| *action == Action::SyncDisks)?;
+    let index = plan.actions().position(|action| *action == Action::SyncDisks(SelectedNodes::All))?;
     if plan.actions().any(uses_disks) || plan.lines.iter().any(has_user_faults) {
         return None;
     }

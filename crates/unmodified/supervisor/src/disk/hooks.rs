@@ -14,6 +14,7 @@ use splitbrain_core::wire::supervisor::SupervisorEvent;
 use splitbrain_disk::{FileChange, HostInode, SyncTarget};
 
 use crate::abi::Address;
+use crate::abi::{Iovec, encode_all};
 use crate::action::SyscallAction::{self, Execute, PassAs, PassThrough};
 use crate::action::{Handled, OnExit, execute};
 use crate::descriptors::{Descriptor, FileKind, fd_link, open_fds};
@@ -23,6 +24,7 @@ use crate::disk::writes::{DiskWrite, DueSync, OpenFile, RequestedWrite, WriteDes
 use crate::disk::{Disk, DiskContext};
 use crate::ids::Tid;
 use crate::maps::Mapping;
+use crate::process::VDSO_DATA_OFFSET;
 use crate::registers::Registers;
 use crate::run_queue::STOP_COST;
 use crate::state::Supervisor;
@@ -111,6 +113,10 @@ impl Supervisor {
             }
             other => return Ok(other),
         };
+        let rewritten = match write.limit() {
+            Some(length) => self.shortened(write.tid, rewritten, length),
+            None => rewritten,
+        };
         execute(rewritten, move |supervisor, result| {
             let action = on_exit(supervisor, result);
             let Ok(written) = u64::try_from(result) else { return action };
@@ -121,12 +127,45 @@ impl Supervisor {
         })
     }
 
-    /// Logs a write. Returns the end of its sync, if it is synchronous.
+    /// Returns a syscall that writes only the first `length` bytes of the given one.
+    fn shortened(&self, tid: Tid, syscall: Registers, length: u64) -> Registers {
+        match syscall.number() {
+            libc::SYS_write | libc::SYS_pwrite64 => syscall.with_arg(2, length),
+            libc::SYS_sendfile => syscall.with_arg(3, length),
+            libc::SYS_splice | libc::SYS_copy_file_range => syscall.with_arg(4, length),
+            _ => {
+                let mut buffers = Iovec::prefix(&buffers_of(self.memory(tid), &syscall).unwrap_or_default(), length);
+                // No more fit into the scratch area. The write is then shorter still, which programs must allow for.
+                buffers.truncate(VDSO_DATA_OFFSET as usize / size_of::<Iovec>());
+                syscall.with_arg(1, self.write_scratch(tid, &encode_all(&buffers))).with_arg(2, buffers.len() as u64)
+            }
+        }
+    }
+
+    /// Logs a write. Returns its end, if it is slow or synchronous.
     pub fn finish_disk_write(&mut self, write: DiskWrite, written: u64) -> Option<SyncEnd> {
-        let DueSync { tid, fd, range } = self.disk.as_mut()?.finish_write(write, written)?;
+        let delay = write.returns_at.map(|time| SyncEnd { error: None, time: Some(time) });
+        let sync = self.disk.as_mut()?.finish_write(write, written).and_then(|due| self.sync_after_write(due));
+        delay.into_iter().chain(sync).reduce(SyncEnd::and)
+    }
+
+    fn sync_after_write(&mut self, DueSync { tid, fd, range }: DueSync) -> Option<SyncEnd> {
         let file = self.descriptor(tid, fd).ok()?;
         let target = SyncTarget::FileRange { file: file.inode, start: range.start, end: range.end };
         Some(self.sync_through(tid, &file, target))
+    }
+
+    /// Lets the kernel execute a read of a regular file, with the faults of the disk.
+    pub fn read_from_disk(&mut self, tid: Tid, syscall: &Registers, file: &Descriptor) -> Handled {
+        self.check_disk_read(tid, file)?;
+        let end = self.end_of_disk_read(tid, file);
+        if end.time.is_none() { Ok(PassThrough) } else { execute(*syscall, move |_, result| end.action(result)) }
+    }
+
+    /// Returns when a read ends that begins now.
+    pub fn end_of_disk_read(&mut self, tid: Tid, file: &Descriptor) -> SyncEnd {
+        let now = self.clock.now();
+        SyncEnd { error: None, time: self.disk.as_mut().and_then(|disk| disk.delay_read(tid, file, now)) }
     }
 
     /// Notes a read, and fails if a fault covers reads of the file.

@@ -4,7 +4,7 @@
 //!
 //! | event | hooks | logic |
 //! |---|---|---|
-//! | a write or read | `begin_disk_write`, `finish_disk_write`, `check_disk_read` | `writes.rs` |
+//! | a write or read | `begin_disk_write`, `finish_disk_write`, `read_from_disk` | `writes.rs` |
 //! | a change of a length | `begin_truncate`, `begin_allocate`, `finish_change` | `lengths.rs` |
 //! | a change of a name | `begin_name_change`, `finish_change` | `names.rs` |
 //! | a shared mapping | `map_on_disk`, `sync_mapping` | `mappings.rs` |
@@ -35,7 +35,7 @@ use std::{fs, io};
 
 use rustix::io::Errno;
 use splitbrain_container::{DiskConfig, FOLDER_OF_NODES, RawPath};
-use splitbrain_core::base::Draw;
+use splitbrain_core::base::{Draw, Span};
 use splitbrain_core::fault::DiskAccess;
 use splitbrain_core::finding::Finding;
 use splitbrain_core::wire::program_disk::{ActiveDiskFaults, CallFault, DiskCall, DiskOperation, DiskSetup};
@@ -48,7 +48,7 @@ use crate::ids::Tid;
 use crate::machine::inodes::Inodes;
 use crate::namespaces::state::PathRedirection;
 use crate::tasks::Tasks;
-use crate::time::Nanoseconds;
+use crate::time::{MICROSECOND, Nanoseconds};
 
 /// The name of the data directory itself.
 const ROOT: &str = ".";
@@ -114,6 +114,11 @@ struct DiskContext<'a> {
 /// Returns a call that has no number and no details yet.
 fn call_on(operation: DiskOperation, file: &str) -> DiskCall {
     DiskCall { number: None, operation, file: file.to_owned(), to: None, offset: None, bytes: None, fault: None }
+}
+
+/// Returns when a call ends that takes this time.
+fn after(start: Nanoseconds, time: Span) -> Nanoseconds {
+    start.saturating_add(time.0.saturating_mul(MICROSECOND))
 }
 
 /// Returns the path that the kernel has for a file.
@@ -189,7 +194,7 @@ impl Disk {
         self.has_lost_power
     }
 
-    /// Returns whether the script can make reads fail, so that they have to stop.
+    /// Returns whether the script can make reads fail or slow, so that they have to stop.
     pub fn may_fail_reads(&self) -> bool {
         self.may_fail_reads
     }
@@ -246,7 +251,7 @@ impl Disk {
             (Some(CallFault::Full), _) => Err(Errno::NOSPC),
             // A sync that fails still changes the state of its file.
             (Some(CallFault::Fail), DiskOperation::Sync)
-            | (Some(CallFault::Lie | CallFault::Slow | CallFault::WriteBack) | None, _) => {
+            | (Some(CallFault::Short | CallFault::Lie | CallFault::Slow | CallFault::WriteBack) | None, _) => {
                 Ok(CallLabel { call: self.calls, path: call.file.clone() })
             }
             (Some(CallFault::Fail | CallFault::Crash), _) => Err(Errno::IO),

@@ -11,12 +11,12 @@ use crate::action::Handled;
 use crate::action::SyscallAction::{Block, Return};
 use crate::descriptors::{Descriptor, FileKind, fd_link};
 use crate::disk::mappings::is_mapped_by;
-use crate::disk::{Disk, DiskContext, ROOT, RunningSync, UNNAMED, call_on};
+use crate::disk::{Disk, DiskContext, ROOT, RunningSync, UNNAMED, after, call_on};
 use crate::ids::Tid;
 use crate::machine::mounts::{self, Mount};
 use crate::registers::failure;
 use crate::tasks::Tasks;
-use crate::time::{MICROSECOND, Nanoseconds};
+use crate::time::Nanoseconds;
 use crate::wait::WaitReason;
 
 /// How and when a sync ends. By default it has succeeded.
@@ -114,8 +114,7 @@ impl Disk {
     fn queue_sync(&mut self, saves: Option<StartedSync>, now: Nanoseconds) -> Option<Nanoseconds> {
         // Syncs run one at a time, also those that come when the disk is no longer slow.
         let start = self.running_syncs.back().map_or(now, |last| last.end);
-        let duration = self.faults.sync_time.map_or(0, |time| time.0.saturating_mul(MICROSECOND));
-        let end = start.saturating_add(duration);
+        let end = after(start, self.faults.sync_time.unwrap_or_default());
         self.running_syncs.push_back(RunningSync { end, saves });
         self.finish_syncs(now);
         (end > now).then_some(end)

@@ -1,4 +1,4 @@
-//! The disk calls that change the content of a file, and reads that fail.
+//! The disk calls that change the content of a file, and reads that fail or take time.
 
 use std::fs::{self, File, Metadata};
 use std::ops::Range;
@@ -14,7 +14,7 @@ use splitbrain_core::wire::program_disk::{CallFault, DiskCall, DiskOperation};
 use splitbrain_disk::{CallLabel, FileChange, HostInode, LogLimit, PreparedChange, SpaceChange};
 
 use crate::descriptors::{Descriptor, FileKind, fd_link};
-use crate::disk::{Disk, DiskContext, call_on};
+use crate::disk::{Disk, DiskContext, after, call_on};
 use crate::ids::{Fd, Tid};
 use crate::process::{fdinfo, field_in};
 use crate::tasks::Tasks;
@@ -64,7 +64,18 @@ pub struct DiskWrite {
     metadata: Metadata,
     pub(super) start: u64,
     pub(super) length: u64,
+    /// Whether `length` is less than the program has asked for, because the disk is full.
+    pub(super) is_short: bool,
     is_synchronous: bool,
+    /// When the call returns, if writes are slow.
+    pub(super) returns_at: Option<Nanoseconds>,
+}
+
+impl DiskWrite {
+    /// Returns how many bytes may be written, if that is not all.
+    pub fn limit(&self) -> Option<u64> {
+        self.is_short.then_some(self.length)
+    }
 }
 
 /// The state of an open file.
@@ -133,16 +144,9 @@ impl Disk {
         self.finish_syncs(context.now);
         let Some(Range { start, end }) = request.range_in(&file) else { return Ok(None) };
         let OpenFile { metadata, flags, .. } = file;
-        let length = end - start;
         let link = fd_link(tid, fd);
-
-        let fault = if self.fails(DiskAccess::Writes, name) {
-            Some(CallFault::Fail)
-        } else if self.lacks_space(&SpaceChange::Fill(start..end), link.as_ref(), &metadata) {
-            Some(CallFault::Full)
-        } else {
-            None
-        };
+        let (length, fault) = self.apply_write_faults(name, start..end, link.as_ref(), &metadata);
+        let end = start + length;
         let call = DiskCall { offset: Some(start), bytes: Some(length), fault, ..call_on(DiskOperation::Write, name) };
         let label = self.begin_call(call)?;
 
@@ -155,12 +159,35 @@ impl Disk {
         };
         // `O_SYNC` includes this bit.
         let is_synchronous = flags.bits().cast_signed() & libc::O_DSYNC != 0 || request.asks_for_sync();
-        Ok(Some(DiskWrite { change, label, tid, fd, metadata, start, length, is_synchronous }))
+        let is_short = fault == Some(CallFault::Short);
+        let returns_at = self.faults.write_time.map(|time| after(context.now, time));
+        Ok(Some(DiskWrite { change, label, tid, fd, metadata, start, length, is_short, is_synchronous, returns_at }))
+    }
+
+    /// Returns the length with which a write goes to the disk, and the fault that hits it.
+    fn apply_write_faults(
+        &self,
+        name: &str,
+        range: Range<u64>,
+        file: &Path,
+        metadata: &Metadata,
+    ) -> (u64, Option<CallFault>) {
+        let length = range.end - range.start;
+        if self.fails(DiskAccess::Writes, name) {
+            return (length, Some(CallFault::Fail));
+        }
+        let fitting = if self.faults.is_full { self.notes.space.fitting_bytes(range, file, metadata) } else { length };
+        match fitting {
+            0 => (length, Some(CallFault::Full)),
+            _ if fitting < length => (fitting, Some(CallFault::Short)),
+            _ => (length, self.faults.write_time.map(|_| CallFault::Slow)),
+        }
     }
 
     /// Returns whether a write can be logged only after the kernel has executed it.
     pub(super) fn needs_exit_stop(&self, write: &DiskWrite) -> bool {
-        write.is_synchronous || self.log.is_mapped(HostInode::of(&write.metadata))
+        let has_fault = write.is_short || write.returns_at.is_some();
+        has_fault || write.is_synchronous || self.log.is_mapped(HostInode::of(&write.metadata))
     }
 
     /// Logs the first `written` bytes of a write.
@@ -180,6 +207,14 @@ impl Disk {
             self.finish_syncs(now);
             self.log.note_unknown_change(LogLimit::HiddenProcess);
         }
+    }
+
+    /// Returns when a read that begins now ends, if reads of the file are slow.
+    pub(super) fn delay_read(&mut self, tid: Tid, file: &Descriptor, now: Nanoseconds) -> Option<Nanoseconds> {
+        let time = self.faults.read_time?;
+        let name = self.name_of_open(tid, file)?;
+        self.unreported_calls.push(DiskCall { fault: Some(CallFault::Slow), ..call_on(DiskOperation::Read, &name) });
+        Some(after(now, time))
     }
 
     /// Notes a read, and fails if a fault covers reads of the file.

@@ -4,7 +4,6 @@
 //! To add a file, add a row to `FILES`.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -54,7 +53,7 @@ const FILES: &[(&str, Source)] = &[
     ("etc/gai.conf", WithNetwork(|_| GAI_CONF.to_owned())),
     ("etc/group", WithUser(|user| user.group())),
     ("etc/hostname", Computed(hostname)),
-    ("etc/hosts", WithNetwork(|it| fs::read_to_string(&it.network().config().hosts).unwrap_or_default())),
+    ("etc/hosts", WithNetwork(|it| it.network().hosts_file())),
     ("etc/machine-id", Computed(|it| const_hex::encode(identity(it, "machine")) + "\n")),
     ("etc/mtab", Link(|_, _| "/proc/self/mounts".to_owned())),
     ("etc/nsswitch.conf", WithNetwork(|_| NSSWITCH_CONF.to_owned())),

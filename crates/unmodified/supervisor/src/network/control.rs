@@ -35,7 +35,7 @@ impl Network {
         // The user chooses the type and fields of a request, so only the sender tells it from a control message.
         Ok(match sender.parse::<NodeName>() {
             Ok(_) if sender == self.node => Some(Reaction::Execute(serde_json::from_str(body)?)),
-            Ok(_) if self.adapters.commands.is_empty() => {
+            Ok(_) if !self.adapters.take_requests() => {
                 self.parse_request(sender, body).map(|request| Reaction::StartRequest(request, RequestMarks::of(body)))
             }
             Ok(_) => self.adapters.accept(sender, &self.node, body).map(Reaction::AskAdapter),

@@ -13,7 +13,7 @@ use splitbrain_core::wire::Request;
 use splitbrain_core::wire::drive::URL_VARIABLE;
 use splitbrain_core::wire::envelope::{self, GiveUp, MASTER};
 use splitbrain_core::wire::json::write_json;
-use splitbrain_core::wire::supervisor::{StatePart, SupervisorEvent, SupervisorOrder};
+use splitbrain_core::wire::supervisor::{Observation, StatePart, SupervisorEvent, SupervisorOrder};
 use splitbrain_disk::HostInode;
 use splitbrain_tcpip::{SocketId, Stack};
 
@@ -80,7 +80,7 @@ impl Supervisor {
     /// Lets the stack send what the program has written. Returns whether that has woken a socket.
     pub fn send_packets(&mut self) -> bool {
         let Some(network) = &mut self.network else { return false };
-        network.send_packets();
+        network.send_packets(self.clock.now());
         self.pass_on_wakeups()
     }
 
@@ -147,6 +147,7 @@ impl Supervisor {
             }
             SupervisorOrder::Signal { number } => self.signal_program(Signal(number))?,
             SupervisorOrder::Input { text } => self.type_line(&text),
+            SupervisorOrder::Lookups { fault } => self.network_mut().lookups.set_fault(fault),
             SupervisorOrder::Inspect { number, part } => self.on_inspection(number, part)?,
         }
         Ok(())
@@ -192,9 +193,10 @@ impl Supervisor {
 
     /// Passes a client's request to its adapter, and starts or replaces that if necessary.
     fn on_adapter_request(&mut self, request: &AdapterRequest) -> io::Result<()> {
+        let now = self.clock.now();
         let network = self.network_mut();
         let Some(words) = network.adapters.command_for(request) else { return Ok(()) };
-        if let Some(number) = network.adapters.abandon_busy(request) {
+        if let Some(number) = network.adapters.abandon_stuck(request, now) {
             self.kill_command(number)?;
         }
         if let Some(number) = self.network_mut().adapters.id_if_missing(request) {
@@ -202,7 +204,7 @@ impl Supervisor {
             self.execute(number, true, &words, &[], reader.into())?;
             self.network_mut().adopt_adapter(request, number, writer)?;
         }
-        self.network_mut().adapters.send(request);
+        self.network_mut().adapters.send(request, now);
         Ok(())
     }
 
@@ -336,6 +338,8 @@ impl Output {
         let console_status = supervisor.take_console_status();
         let Some(network) = &mut supervisor.network else { return };
         network.events.extend(console_status);
+        let findings = network.adapters.findings.drain(..);
+        network.events.extend(findings.map(|finding| SupervisorEvent::Observed(Observation::Gap(finding))));
         self.events(network.take_events());
     }
 

@@ -13,6 +13,7 @@
 //! | a message from the master | `on_control_message`, `Network::on_port_order` | `control.rs`, `localhost.rs` |
 //! | a command exits | `on_command_exit` | `commands.rs`, `requests.rs`, `adapters.rs` |
 //! | the scheduler runs the stack | `receive_packets`, `send_packets`, `pass_on_wakeups` | `wakeups.rs` |
+//! | a program looks up a name | `Network::hosts_file`, `send_packets` | `lookups.rs` |
 //! | a test sends an order | `receive_packets`, `on_control_message` | `endpoint/` |
 //! | a pause ends | `resume_network`, `receive_packet_early` | `wakeups.rs`, `splitbrain-tcpip` |
 //! | a syscall on a socket or an epoll instance | the handlers in `syscalls/` | `splitbrain-tcpip`, `netlink.rs`, `epolls.rs` |
@@ -35,6 +36,7 @@ mod gateway;
 mod hooks;
 pub mod interfaces;
 mod localhost;
+mod lookups;
 mod netlink;
 mod netlink_messages;
 mod requests;
@@ -94,6 +96,7 @@ pub struct Network {
     pub may_have_late_output: bool,
     requests: Requests,
     adapters: Adapters,
+    lookups: lookups::Lookups,
     /// Present while `drive` runs a test on this node.
     endpoint: Option<Endpoint>,
     seed: Draw,
@@ -105,6 +108,7 @@ impl Network {
     /// `seed` determines sequence numbers and ephemeral ports.
     pub fn new(config: NetworkConfig, node: NodeName, seed: Draw) -> io::Result<Self> {
         let mut adapters = Adapters::default();
+        adapters.driver.clone_from(&config.driver);
         let mut requests = Requests::default();
         match &config.access {
             Some(Access::Adapter(commands)) => adapters.commands.clone_from(commands),
@@ -117,6 +121,7 @@ impl Network {
             } else {
                 Stack::new(config.address, seed)
             },
+            lookups: lookups::Lookups::new(config.lookups),
             config,
             node: node.to_string(),
             tokens: Tokens::new()?,
@@ -152,9 +157,9 @@ impl Network {
         &mut self.stack
     }
 
-    /// Returns when the next timer of the stack fires.
+    /// Returns when the next timer of the stack fires, or a slow lookup ends.
     pub fn next_deadline(&self) -> Option<Nanoseconds> {
-        self.stack.next_deadline()
+        self.stack.next_deadline().into_iter().chain(self.lookups.next_deadline()).min()
     }
 
     /// Queues an event for the master.

@@ -2,7 +2,6 @@
 
 use nix::sys::signal::{Signal, kill};
 use rustix::event::PollFlags;
-use splitbrain_container::answer_packet;
 use splitbrain_tcpip::{SocketId, Wakeup};
 
 use crate::clock::Clock;
@@ -10,7 +9,7 @@ use crate::ids::{Pid, Tid};
 use crate::network::Network;
 use crate::network::epolls::EpollMember;
 use crate::tasks::Tasks;
-use crate::time::ClockId;
+use crate::time::{ClockId, Nanoseconds};
 use crate::wait::Channel;
 
 impl Network {
@@ -18,6 +17,7 @@ impl Network {
     pub(super) fn receive_packets(&mut self, clock: &Clock) {
         self.stack_at(clock);
         self.receive_arrived();
+        self.receive_delayed_lookups(clock.now());
         self.exchange_requests();
         if let Some(endpoint) = &mut self.endpoint {
             endpoint.serve(&mut self.stack, &mut self.events);
@@ -37,12 +37,10 @@ impl Network {
     }
 
     /// Lets the stack send what the program has written.
-    pub(super) fn send_packets(&mut self) {
+    pub(super) fn send_packets(&mut self, now: Nanoseconds) {
         for packet in self.stack.take_packets() {
-            // The name server answers at once.
-            match answer_packet(&packet.bytes, &self.config.hosts) {
-                Some(answer) => self.stack.receive_packet(&answer),
-                None => self.sent.push(packet),
+            if !self.ask_name_server(&packet.bytes, now) {
+                self.sent.push(packet);
             }
         }
     }

@@ -164,7 +164,7 @@ fn execute_aio(
                 let length = file.read_at(&mut bytes, offset).map_err(errno_of)?;
                 supervisor.memory(tid).write_bytes(address, &bytes[..length]).map(|()| length)
             });
-            (read, SyncEnd::default())
+            (read, supervisor.end_of_disk_read(tid, &descriptor))
         }),
     }
     .unwrap_or_else(|errno| (failure(errno), SyncEnd::default()));
@@ -194,7 +194,8 @@ fn write_for_aio(
     let length = Iovec::total_length(buffers);
     let write = supervisor.begin_disk_write(tid, descriptor, &|_| Some(RequestedWrite { offset, length, flags }))?;
     let start = supervisor.end_of_output(tid, descriptor).map_or(request.aio_offset, u64::cast_signed);
-    let written = copy_chunks(buffers, start, |address, length, offset| {
+    let buffers = Iovec::prefix(buffers, write.as_ref().and_then(|write| write.limit()).unwrap_or(length));
+    let written = copy_chunks(&buffers, start, |address, length, offset| {
         file.write_at(&supervisor.memory(tid).read_bytes(address, length)?, offset).map_err(errno_of)
     });
     if written <= 0 {

@@ -54,7 +54,7 @@ pub fn read(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
             Content::Directory(_) => Err(Errno::ISDIR),
             _ => Ok(PassThrough),
         },
-        FileKind::Regular if is_plain_read(call) => supervisor.check_disk_read(tid, &file).map(|()| PassThrough),
+        FileKind::Regular if is_plain_read(call) => supervisor.read_from_disk(tid, call, &file),
         FileKind::Epoll => Ok(PassThrough),
         FileKind::Socket { .. } if waits_for_all(tid, call, &file) => read_all(supervisor, tid, call, file),
         FileKind::Socket { .. } | FileKind::Unknown => read_from_stream(supervisor, tid, call, file),
@@ -63,10 +63,10 @@ pub fn read(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
     }
 }
 
-/// `pread64` and `preadv`, which never block.
+/// `pread64` and `preadv`, which wait only for a slow disk.
 pub fn pread(supervisor: &mut Supervisor, call: &Syscall, fd: Fd) -> Handled {
     let file = supervisor.descriptor(call.tid, fd).ok().filter(|file| matches!(file.kind, FileKind::Regular));
-    file.map_or(Ok(()), |file| supervisor.check_disk_read(call.tid, &file)).map(|()| PassThrough)
+    file.map_or(Ok(PassThrough), |file| supervisor.read_from_disk(call.tid, call, &file))
 }
 
 /// An offset of -1 means the file position. Like the filter, this looks only at its lower half.

@@ -45,6 +45,10 @@ impl RunProgram {
 
     /// Refuses external services in virtual time, and on the port of the servers.
     fn check_outside(&self, spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
+        if spec.network == Some(ProgramNetwork::Localhost) && spec.has_changing_addresses {
+            let error = Diagnostic::new("`addresses=changing` cannot be combined with `network=localhost`", place);
+            return Some(error.label("these servers share one address"));
+        }
         if spec.network == Some(ProgramNetwork::Localhost) && self.outside.is_some() {
             let text = "`outside` cannot be combined with `network=localhost`";
             let label = "`outside` needs real time, and `network=localhost` needs virtual time";
@@ -200,8 +204,11 @@ fn check_hostnames(spec: &NodeSpec, place: SourceSpan) -> Option<Diagnostic> {
 
 /// Returns whether a name is a valid hostname once its placeholders are expanded for a sample cluster.
 fn is_hostname(name: &str) -> bool {
-    let servers =
-        Servers { names: &[NodeName::server(1), NodeName::server(2)], services: &NamedServices::default(), address_of };
+    let servers = Servers {
+        names: &[NodeName::server(1), NodeName::server(2)],
+        services: &NamedServices::default(),
+        address_of: &address_of,
+    };
     let name = fill_in_with_network(name, NodeName::server(1), servers, Path::new("/"));
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || ['-', '_', '.'].contains(&c);
     name.chars().all(is_allowed) && name != "localhost" && name.parse::<NodeName>().is_err()

@@ -13,6 +13,7 @@ use splitbrain_core::wording::Disagreement;
 use splitbrain_protocols::Consistency;
 use splitbrain_system::{Component, Evidence, Inspected, OperationTicket, PollPauses, Stabilized, quoted};
 
+use crate::commands::actions::await_actions;
 use crate::commands::operations::{printed_value, submit};
 use crate::commands::stabilization::how_to_report_digest;
 use crate::commands::verification::chains::{has_opaque_blocks, shown_chains};
@@ -462,6 +463,7 @@ fn await_probe(
     let begin = experiment.cluster().now();
     let mut pauses = PollPauses::default();
     let mut stale = None;
+    let uses_driver = experiment.system().uses_driver(client);
     loop {
         let completion = experiment.client().await_answer_until(ticket, deadline)?;
         // A probe that has waited behind operations of the script gets its time after the last of them.
@@ -473,7 +475,10 @@ fn await_probe(
             deadline = last + limit;
             continue;
         }
-        let is_unknown = matches!(&completion, Some(Completion::Error(error)) if error.code == ErrorCode::TIMEOUT);
+        // Nobody repeats what a driver has refused.
+        let is_transient =
+            |code| code == ErrorCode::TIMEOUT || uses_driver && code == ErrorCode::TEMPORARILY_UNAVAILABLE;
+        let is_unknown = matches!(&completion, Some(Completion::Error(error)) if is_transient(error.code));
         let now = experiment.cluster().now();
         let is_stale = experiment.settings().server_program.has_stale_reads()
             && completion.as_ref().is_some_and(claims_other_state)
@@ -578,11 +583,13 @@ pub(super) fn recover_for_good(experiment: &mut Experiment) -> Result<bool, RunE
     let unused = experiment.take_unused_conditions();
     experiment.warn_of_unused(unused)?;
     let had_obstacle = Reach::now(experiment).obstacle.is_some();
-    if had_obstacle || !experiment.active_faults().links.is_empty() {
+    let faults = experiment.active_faults();
+    if had_obstacle || !faults.links.is_empty() || !faults.failing_lookups.is_empty() {
         experiment.begin_stage("end all faults")?;
         clear_faults(experiment)?;
         experiment.cluster_mut().reset_pace();
     }
+    await_actions(experiment, None)?;
     Ok(had_obstacle)
 }
 
@@ -606,7 +613,14 @@ fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
             experiment.restart(server)?;
         }
     }
+    for client in experiment.cluster().node_names() {
+        if experiment.system().uses_driver(client) && experiment.cluster().is_paused(client) {
+            let unused = experiment.cluster_mut().resume(client)?;
+            experiment.warn_of_unused(unused)?;
+        }
+    }
     experiment.system_mut().sessions_mut().note_fault();
+    await_actions(experiment, None)?;
     await_readiness(experiment, None)?;
     await_consoles(experiment)?;
     type_start_lines(experiment)?;

@@ -4,7 +4,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::gateway::Access;
 
 use crate::command::NodeNeeds;
-use crate::commands::workloads::consoles::client_programs;
+use crate::commands::workloads::consoles::{client_programs, running_drivers};
 use crate::state::{Experiment, WorkloadRun};
 use splitbrain_orchestrator::{NodeSpec, RequestKinds, SystemPart};
 
@@ -53,6 +53,23 @@ impl WorkloadRoute {
             client_nodes.retain(|node| has_adapter(node) && fits(node) && experiment.cluster().is_alive(*node));
         }
         Self { targets, request_kinds, servers, client_nodes, consoles: Vec::new(), has_adapters, has_cas }
+    }
+
+    /// Returns the route to the drivers of the live clients, which then stand for the servers.
+    pub fn to_drivers(experiment: &Experiment) -> Self {
+        let servers = running_drivers(experiment);
+        let has_cas =
+            servers.iter().all(|client| experiment.cluster().spec_of(*client).is_some_and(|it| !it.lacks_cas));
+        let request_kinds = RequestKinds::Nothing;
+        Self {
+            targets: None,
+            request_kinds,
+            servers,
+            client_nodes: Vec::new(),
+            consoles: Vec::new(),
+            has_adapters: true,
+            has_cas,
+        }
     }
 
     fn at_consoles(experiment: &Experiment, mut servers: Vec<NodeName>, targets: Option<Vec<NodeName>>) -> Self {

@@ -10,10 +10,19 @@ use crate::state::{Experiment, WorkloadClient, WorkloadRun};
 /// How many client programs a workload starts. Course projects often have ports for no more.
 const MAX_STARTED_CLIENTS: usize = 3;
 
-/// Starts client programs if requests are typed at those, and the script has started none.
-pub(super) fn start_client_programs(experiment: &mut Experiment, targets: Option<&[NodeName]>) -> Result<(), RunError> {
-    let is_needed = |spec: &NodeSpec| spec.types_requests() && !spec.client.is_empty();
-    if !experiment.settings().server_program.spec().is_some_and(is_needed) || !client_programs(experiment).is_empty() {
+/// Starts clients if requests go to their consoles or their drivers, and the script has started none.
+pub(super) fn start_client_programs(
+    experiment: &mut Experiment,
+    targets: Option<&[NodeName]>,
+    uses_drivers: bool,
+) -> Result<(), RunError> {
+    let is_typed = |spec: &NodeSpec| spec.types_requests() && !spec.client.is_empty();
+    let lacks_clients = if uses_drivers {
+        !experiment.cluster().node_names().into_iter().any(|node| experiment.system().uses_driver(node))
+    } else {
+        experiment.settings().server_program.spec().is_some_and(is_typed) && client_programs(experiment).is_empty()
+    };
+    if !lacks_clients {
         return Ok(());
     }
     let servers = targets.map_or_else(|| experiment.system().replicas(), <[_]>::to_vec);
@@ -28,6 +37,13 @@ pub(super) fn start_client_programs(experiment: &mut Experiment, targets: Option
         await_consoles(experiment)?;
     }
     type_start_lines(experiment)
+}
+
+/// Returns the live clients that have a driver.
+pub(super) fn running_drivers(experiment: &Experiment) -> Vec<NodeName> {
+    let mut clients = experiment.cluster().node_names();
+    clients.retain(|node| experiment.system().uses_driver(*node) && experiment.cluster().is_alive(*node));
+    clients
 }
 
 /// Returns the running clients at whose programs requests are typed, each with the server that it has joined.

@@ -6,6 +6,7 @@ use splitbrain_checker::workload::is_conclusive;
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_system::{ReadBack, Readers, Retries};
 
+use crate::commands::actions::await_actions;
 use crate::commands::workloads::access::{addressed_servers, has_lost_access};
 use crate::execution::{advance, wait};
 use crate::state::{Experiment, WorkloadClient, WorkloadRun};
@@ -30,6 +31,7 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
     let recovery = if has_recovered { Span(0) } else { RECOVERY.max(catching_up) };
     let remaining = run.until - now;
     wait(experiment, remaining)?;
+    await_actions(experiment, None)?;
     await_answers(experiment)?;
     let messages_before = experiment.cluster().server_messages();
     make_final_requests(experiment, recovery)?;
@@ -74,7 +76,8 @@ fn send_final_round(experiment: &mut Experiment, round: u32, recovery: Span) -> 
     let Some((run, cluster)) = experiment.workload_and_cluster() else { return Ok(false) };
     // A server that did not answer in the last round would cost a timeout in each.
     let may_answer = |client: &WorkloadClient| {
-        cluster.is_running(client.server) && client.is_free() && (round == 0 || client.is_answered)
+        let is_member = !run.removed_servers.contains(&client.server);
+        is_member && cluster.is_running(client.server) && client.is_free() && (round == 0 || client.is_answered)
     };
     let mut requests = Vec::new();
     for (index, client) in run.clients.iter().enumerate() {
@@ -155,7 +158,7 @@ impl Readers<Experiment> for WorkloadReaders {
 
 /// Returns the running servers that the workload can reach now, including those that have joined since it began.
 fn servers_to_read(experiment: &Experiment, run: &WorkloadRun) -> Vec<NodeName> {
-    if run.has_consoles() {
+    if run.has_consoles() || run.has_drivers() {
         let readers = run.clients.iter().filter(|client| client.is_free());
         return readers.map(|client| client.server).filter(|server| experiment.cluster().is_running(*server)).collect();
     }
@@ -169,16 +172,17 @@ fn servers_to_read(experiment: &Experiment, run: &WorkloadRun) -> Vec<NodeName> 
     }
     servers.sort_unstable();
     servers.dedup();
-    servers.retain(|server| experiment.cluster().is_running(*server));
+    servers
+        .retain(|server| experiment.cluster().is_running(*server) && experiment.system().change_of(*server).is_none());
     servers
 }
 
 /// Gives each of these servers at least [`READERS`] clients, also one that has joined during the workload. Returns the
-/// server of each client. A console keeps its one client.
+/// server of each client. A console or a driver keeps its one client.
 fn add_readers(experiment: &mut Experiment, servers: &[NodeName]) -> Vec<Vec<NodeName>> {
     let reserved = experiment.settings().clients.clone();
     let (run, cluster) = experiment.workload_and_cluster().expect("it still runs");
-    let readers = if run.has_consoles() { 1 } else { READERS };
+    let readers = if run.has_consoles() || run.has_drivers() { 1 } else { READERS };
     let clients = &mut run.clients;
     for &server in servers {
         let existing = clients.iter().filter(|client| client.server == server).count();

@@ -188,7 +188,8 @@ fn server_excuse(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -
 }
 
 fn adapter_excuse(experiment: &Experiment, run: &WorkloadRun) -> Option<Excuse> {
-    experiment.active_faults().adapter_excuse(&run.client_nodes)
+    let nodes = if run.has_drivers() { &Vec::from_iter(run.servers()) } else { &run.client_nodes };
+    experiment.active_faults().adapter_excuse(nodes)
 }
 
 fn unexcused_silence(experiment: &Experiment, run: &WorkloadRun, server: NodeName) -> Problem {

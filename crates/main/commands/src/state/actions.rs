@@ -1,0 +1,316 @@
+//! Performs what an operator does to a cluster: adds, removes and upgrades servers, and runs declared commands.
+//!
+//! Guarantees:
+//!
+//! 1. Actions run one at a time, in the order in which the script has ordered them, while time passes.
+//! 2. A command that has failed or was cut off may still take effect, even later. So nothing is concluded from that: the
+//!    command is repeated until it succeeds, or its output says that it has taken effect before.
+//! 3. Until then, a server that is being added or removed owes no service.
+//!
+//! Deliberately missing: the wait for an action, which takes time. It is in `commands/actions.rs`.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+
+use nix::sys::signal::Signal;
+use splitbrain_core::base::placeholders::fill_in_places;
+use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::wording::RunWarning;
+use splitbrain_logs::last_output;
+use splitbrain_orchestrator::{CommandKind, NodeSpec, RunError, ServerProgram};
+use splitbrain_script::OutputPattern;
+use splitbrain_system::{CommandEnd, CommandSpec, CommandTicket, EndedCommand, MemberChange};
+
+use crate::state::{CommandName, Experiment};
+
+/// Stands for the server on which the command of an action runs.
+pub const MEMBER_PLACEHOLDER: &str = "{member}";
+
+/// The pause after a command has failed on every server. It doubles with each round, up to [`LONGEST_PAUSE`].
+const FIRST_PAUSE: Span = Span::milliseconds(250);
+const LONGEST_PAUSE: Span = Span::seconds(4);
+
+/// An action as the system file declares it.
+#[derive(Debug, Default)]
+pub struct ActionDefinition {
+    /// The operator's command. Empty if there is nothing to run.
+    pub command: Vec<String>,
+    /// Matches the output of that command if the action has taken effect before.
+    pub done: Option<String>,
+    /// The time limit of one attempt, if it is not that of an operation.
+    pub limit: Option<Span>,
+    /// The command line and the image of the server that the action starts, as far as they change.
+    pub program: Option<Vec<String>>,
+    pub image: Option<String>,
+    /// Whether a new server starts before the command.
+    pub starts_first: bool,
+}
+
+/// What an action is applied to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ActionTarget {
+    Add(NodeName),
+    Remove(NodeName),
+    Upgrade(NodeName),
+    /// The command runs on this server.
+    Server(NodeName),
+    /// The command runs on any server.
+    Cluster,
+}
+
+impl ActionTarget {
+    pub fn server(self) -> Option<NodeName> {
+        match self {
+            Self::Add(server) | Self::Remove(server) | Self::Upgrade(server) | Self::Server(server) => Some(server),
+            Self::Cluster => None,
+        }
+    }
+}
+
+/// The declared actions, and those that have not ended.
+#[derive(Default)]
+pub struct Actions {
+    pub declared: BTreeMap<String, Rc<ActionDefinition>>,
+    /// The first one is in progress.
+    pub pending: VecDeque<PendingAction>,
+}
+
+/// An action that has been ordered, and has not ended.
+pub struct PendingAction {
+    pub definition: Rc<ActionDefinition>,
+    pub target: ActionTarget,
+    /// The line that has ordered it.
+    pub origin: CommandName,
+    /// Whether that line allows it to fail.
+    pub may_fail: bool,
+    /// How its command has last failed.
+    pub last_failure: Option<String>,
+    steps: VecDeque<Step>,
+    wait: Wait,
+    failures: usize,
+}
+
+#[derive(Clone, Copy)]
+enum Step {
+    Note(NodeName, Option<MemberChange>),
+    RunCommand,
+    Start(NodeName),
+    /// Shuts a server down, and starts its new program.
+    Replace(NodeName),
+}
+
+/// What an action waits for.
+#[derive(Clone, Copy)]
+enum Wait {
+    Until(Time),
+    /// The end of its command on this server.
+    Command(NodeName, CommandTicket),
+    /// The end of a server, which is killed at this time.
+    Exit(NodeName, Time),
+}
+
+impl Experiment {
+    /// Orders an action. It begins when time next passes, and earlier ones have ended.
+    pub fn order_action(&mut self, definition: Rc<ActionDefinition>, target: ActionTarget) -> Result<(), RunError> {
+        use Step::{Note, Replace, RunCommand, Start};
+        let steps = match target {
+            ActionTarget::Add(server) if definition.starts_first => vec![Start(server), RunCommand, Note(server, None)],
+            ActionTarget::Add(server) => vec![RunCommand, Start(server), Note(server, None)],
+            ActionTarget::Remove(server) => {
+                vec![Note(server, Some(MemberChange::Leaving)), RunCommand, Note(server, Some(MemberChange::Removed))]
+            }
+            ActionTarget::Upgrade(server) => vec![Replace(server)],
+            ActionTarget::Server(_) | ActionTarget::Cluster => vec![RunCommand],
+        };
+        if let ActionTarget::Add(server) = target {
+            self.note_member_change(server, Some(MemberChange::Joining))?;
+        }
+        let action = PendingAction {
+            definition,
+            target,
+            origin: self.current().cloned().unwrap_or_default(),
+            may_fail: self.is_optional() || self.expects_failure(),
+            last_failure: None,
+            steps: steps.into(),
+            wait: Wait::Until(self.cluster().now()),
+            failures: 0,
+        };
+        self.actions.pending.push_back(action);
+        Ok(())
+    }
+
+    /// Notes a change of the members, which the running workload follows.
+    pub fn note_member_change(&mut self, server: NodeName, change: Option<MemberChange>) -> Result<(), RunError> {
+        if change == Some(MemberChange::Removed) {
+            self.restarts.cancel(server);
+        }
+        self.system.note_change(server, change)?;
+        self.update_workload_servers();
+        Ok(())
+    }
+
+    /// Returns when the action in progress must continue, if that is known.
+    pub fn next_action_step(&self) -> Option<Time> {
+        let now = self.cluster().now();
+        match self.actions.pending.front()?.wait {
+            Wait::Until(time) => Some(time.max(now)),
+            Wait::Command(_, ticket) => self.system.node_commands().has_ended(ticket).then_some(now),
+            Wait::Exit(server, deadline) => Some(if self.cluster().runs_program(server) { deadline } else { now }),
+        }
+    }
+
+    /// Takes the next step of the action in progress, if that is due.
+    pub fn continue_actions(&mut self) -> Result<(), RunError> {
+        let now = self.cluster().now();
+        if self.next_action_step().is_none_or(|due| due > now) {
+            return Ok(());
+        }
+        let mut action = self.actions.pending.pop_front().expect("it is due");
+        let step = action.steps[0];
+        let wait = self.on_behalf_of(Some(action.origin.clone()), |it| it.take_step(&mut action, step))?;
+        if wait.is_none() {
+            action.steps.pop_front();
+        }
+        action.wait = wait.unwrap_or(Wait::Until(now));
+        if !action.steps.is_empty() {
+            self.actions.pending.push_front(action);
+        }
+        Ok(())
+    }
+
+    /// Gives up the pending actions, and returns them. Their servers stay in doubt.
+    pub fn abandon_actions(&mut self) -> Result<VecDeque<PendingAction>, RunError> {
+        if let Some(PendingAction { wait: Wait::Command(_, ticket), .. }) = self.actions.pending.front() {
+            self.system.abort_command(*ticket)?;
+        }
+        Ok(std::mem::take(&mut self.actions.pending))
+    }
+
+    /// Returns what the step waits for, or `None` if it has ended.
+    fn take_step(&mut self, action: &mut PendingAction, step: Step) -> Result<Option<Wait>, RunError> {
+        match step {
+            Step::Note(server, change) => self.note_member_change(server, change).map(|()| None),
+            Step::RunCommand => self.run_action_command(action),
+            Step::Start(server) => self.start_new_member(server, &action.definition).map(|()| None),
+            Step::Replace(server) => self.replace_program(server, action),
+        }
+    }
+
+    fn run_action_command(&mut self, action: &mut PendingAction) -> Result<Option<Wait>, RunError> {
+        if action.definition.command.is_empty() {
+            return Ok(None);
+        }
+        let now = self.cluster().now();
+        let servers = self.servers_for(action.target);
+        if let Wait::Command(server, ticket) = action.wait {
+            let ended = self.system.node_commands_mut().take(ticket).expect("it has ended");
+            if has_taken_effect(&action.definition, &ended) {
+                return Ok(None);
+            }
+            action.last_failure = Some(self.describe_failed_attempt(server, &ended));
+            action.failures += 1;
+            return Ok(Some(Wait::Until(now + pause_after(action.failures, servers.len()))));
+        }
+        if servers.is_empty() {
+            return Ok(Some(Wait::Until(now + FIRST_PAUSE)));
+        }
+        let server = servers[action.failures % servers.len()];
+        let member = [(MEMBER_PLACEHOLDER, self.settings().services.name_of(server))];
+        let words: Vec<_> = action.definition.command.iter().map(|word| fill_in_places(word, &member)).collect();
+        let kind = CommandKind::Plain.or_request_in(&words);
+        if kind == CommandKind::HttpRequest {
+            self.system.require_supervisor(server, "send an HTTP request to")?;
+        }
+        let limit = action.definition.limit.unwrap_or_else(|| self.settings().operation_limit());
+        let subject = action.target.server().unwrap_or(server);
+        let ticket = self.system.start_command_about(server, subject, CommandSpec { words: &words, kind, limit })?;
+        Ok(Some(Wait::Command(server, ticket.expect("the server has a network"))))
+    }
+
+    /// Returns the running servers on which the command of an action is tried in turn.
+    fn servers_for(&self, target: ActionTarget) -> Vec<NodeName> {
+        let mut servers = self.system.servers();
+        match target {
+            ActionTarget::Server(server) => servers = vec![server],
+            ActionTarget::Cluster => servers = self.system.replicas(),
+            ActionTarget::Add(new) => servers.retain(|server| *server != new),
+            ActionTarget::Remove(subject) | ActionTarget::Upgrade(subject) => {
+                servers.retain(|server| self.system.are_of_one_service(*server, subject));
+                // It may exit before it responds, but it may also be the only one that takes the command.
+                servers.sort_by_key(|server| *server == subject);
+            }
+        }
+        let cluster = self.cluster();
+        servers.retain(|it| cluster.runs_program(*it) && !cluster.is_paused(*it) && cluster.capabilities(*it).network);
+        servers
+    }
+
+    fn describe_failed_attempt(&self, server: NodeName, ended: &EndedCommand) -> String {
+        let output = last_output(&format!("{}{}", ended.output, ended.errors));
+        let server = self.render(server);
+        match ended.end {
+            CommandEnd::Exited(_) if ended.is_request => format!("its request failed on {server}{output}"),
+            CommandEnd::Exited(code) => format!("its command exited with code {code} on {server}{output}"),
+            CommandEnd::TimedOut(limit) => format!("its command took longer than {limit} on {server}{output}"),
+            CommandEnd::NodeDied => format!("{server} died while it ran the command"),
+        }
+    }
+
+    fn start_new_member(&mut self, server: NodeName, definition: &ActionDefinition) -> Result<(), RunError> {
+        let spec = self.settings().server_program.spec().expect("an action follows a `run` line");
+        let program = changed_program(spec, definition);
+        self.system.add_server(server);
+        if self.cluster_mut().isolate_new_server(server)? {
+            self.warn(&RunWarning::JoinsPartition(server))?;
+        }
+        self.start_with(server, &program)?;
+        self.update_workload_servers();
+        Ok(())
+    }
+
+    /// Stops a server as a service manager does, and then starts its new program. A dead server only starts.
+    fn replace_program(&mut self, server: NodeName, action: &PendingAction) -> Result<Option<Wait>, RunError> {
+        let now = self.cluster().now();
+        self.restarts.cancel(server);
+        if !self.cluster().runs_program(server) {
+            let spec = self.cluster().spec_of(server).expect("the server has a network");
+            self.start_with(server, &changed_program(spec, &action.definition))?;
+            return self.repeat_introduction(server).map(|()| None);
+        }
+        if self.cluster().is_paused(server) {
+            return Ok(Some(Wait::Until(now + FIRST_PAUSE)));
+        }
+        let is_late = matches!(action.wait, Wait::Exit(..));
+        let signal = if is_late { Signal::SIGKILL } else { self.cluster().usual_stop_signal(server)? };
+        self.explanations().edit_journal(|journal| journal.faults.note_stopping(server));
+        self.cluster_mut().signal_program(server, signal)?;
+        Ok(Some(Wait::Exit(server, now + limits::STOPPING)))
+    }
+}
+
+fn has_taken_effect(definition: &ActionDefinition, ended: &EndedCommand) -> bool {
+    let done = definition.done.as_deref().map(|done| OutputPattern::new(done).expect("`action` has checked it"));
+    let says_so = |done: OutputPattern| ended.output.lines().chain(ended.errors.lines()).any(|it| done.is_match(it));
+    ended.end == CommandEnd::Exited(0) || done.is_some_and(says_so)
+}
+
+/// Returns the pause after so many failed attempts on so many servers. There is none within a round.
+fn pause_after(failures: usize, servers: usize) -> Span {
+    let servers = servers.max(1);
+    if !failures.is_multiple_of(servers) {
+        return Span(0);
+    }
+    let doublings = (failures / servers - 1).min(u8::BITS as usize);
+    FIRST_PAUSE.times(1 << doublings).min(LONGEST_PAUSE)
+}
+
+fn changed_program(spec: &NodeSpec, definition: &ActionDefinition) -> ServerProgram {
+    let mut spec = spec.clone();
+    if let Some(words) = &definition.program {
+        spec.words.clone_from(words);
+    }
+    if let (Some(image), Some(file)) = (&mut spec.image, &definition.image) {
+        image.file.clone_from(file);
+    }
+    ServerProgram::User(Rc::new(spec))
+}

@@ -1,0 +1,40 @@
+//! The short forms of actions. `add "COMMAND"` stands for `action add "COMMAND"`, and the name of a declared action,
+//! as in `compact s1`, for `perform compact s1`.
+
+use crate::command::CommandInfo;
+use crate::notation::{ACTION, DRIVER};
+use crate::parser::LineParser;
+use crate::table::FoundCommand;
+use crate::words::TypedCommand;
+
+/// The actions that are commands too. Only their declarations have a text in quotes.
+const STANDARD_ACTIONS: [&str; 3] = ["add", "remove", "upgrade"];
+
+/// The command that performs any other action.
+const PERFORM: &str = "perform";
+
+impl<A> LineParser<A> {
+    /// Returns the command that a line in a short form stands for. YAML has no such forms.
+    pub(super) fn implied_command(&self, typed: &TypedCommand<'_>) -> Option<FoundCommand<A>> {
+        let TypedCommand { line, name, .. } = typed;
+        let command = if STANDARD_ACTIONS.contains(&name.text) {
+            line.text[name.range.end..].trim_start().starts_with('"').then_some(ACTION)?
+        } else if self.known.actions.contains(name.text) && self.table.find(name.text).is_none() {
+            PERFORM
+        } else {
+            return None;
+        };
+        let found = self.table.entry(command, name.range.end).filter(|_| !line.is_mapped())?;
+        Some(FoundCommand { is_implied: true, ..found })
+    }
+
+    /// Notes what the declaration of an action or of a driver allows in later lines.
+    pub(super) fn note_declaration(&mut self, command: &CommandInfo, arguments: &[Option<String>]) {
+        match (command.name, arguments) {
+            (ACTION, [Some(name), ..]) => _ = self.known.actions.insert(name.clone()),
+            (DRIVER, _) => self.known.has_driver = true,
+            _ => return,
+        }
+        self.has_defined = true;
+    }
+}

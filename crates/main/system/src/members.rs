@@ -1,0 +1,71 @@
+//! Says which servers are members of the cluster, and follows the servers that are added and removed.
+//!
+//! Servers that use the node protocol are told their members when they start, so under consensus those are fixed.
+//! Servers with sockets manage their own, so their members are the servers that have joined so far.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_orchestrator::RunError;
+use splitbrain_protocols::Consistency;
+
+use crate::system::System;
+
+/// Why a server is not, or not certainly, a member.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberChange {
+    /// It is being added. It may count toward a quorum already, although it has not started.
+    Joining,
+    /// It is being removed. It may exit at any time.
+    Leaving,
+    /// It has been removed. It may still run.
+    Removed,
+}
+
+impl System {
+    /// Returns the servers that count toward a quorum. Fixed members that the script starts later count as down.
+    #[must_use]
+    pub fn members(&self) -> Vec<NodeName> {
+        self.members_under(self.consistency())
+    }
+
+    /// Returns the members under a consistency model.
+    #[must_use]
+    pub fn members_under(&self, consistency: Consistency) -> Vec<NodeName> {
+        if consistency == Consistency::Consensus && !self.settings.is_sampled() {
+            return self.settings.members.iter().copied().collect();
+        }
+        let mut members = self.servers.clone();
+        members.extend(self.changes.keys().filter(|server| self.change_of(**server) == Some(MemberChange::Joining)));
+        members.into_iter().collect()
+    }
+
+    /// Returns why a server is not, or not certainly, a member.
+    #[must_use]
+    pub fn change_of(&self, server: NodeName) -> Option<MemberChange> {
+        self.changes.get(&server).copied()
+    }
+
+    /// Returns whether a server must serve when it has no fault. One with corrupt files may refuse.
+    #[must_use]
+    pub fn owes_service(&self, server: NodeName) -> bool {
+        self.change_of(server).is_none() && !self.cluster.has_corrupt_files(server)
+    }
+
+    /// Notes how the membership of a server changes. With `None` it is a full member.
+    ///
+    /// # Errors
+    /// If a client of a removed server cannot be told of its new server.
+    pub fn note_change(&mut self, server: NodeName, change: Option<MemberChange>) -> Result<(), RunError> {
+        self.changes.remove(&server);
+        self.changes.extend(change.map(|change| (server, change)));
+        if change != Some(MemberChange::Removed) {
+            return Ok(());
+        }
+        self.servers.remove(&server);
+        self.cluster.note_removal(server);
+        let peers: Vec<_> = self.servers().into_iter().filter(|it| self.are_of_one_service(*it, server)).collect();
+        for (client, peer) in self.client_links.remove_server(server).into_iter().zip(peers.into_iter().cycle()) {
+            self.join(client, peer)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,71 @@
+//! Damage to the files of a stopped server: a flipped bit, or a lost end.
+
+use splitbrain_core::base::NodeName;
+use splitbrain_core::fault::DiskFault;
+
+use crate::action::ServerAction;
+use crate::faults::definition::{Effect, EpisodeForm, Fault};
+use crate::faults::kinds::DAMAGE;
+use crate::faults::shape::always;
+use crate::faults::stage::{Halt, Stage};
+
+pub static FAULTS: &[Fault] = &[DAMAGED_FILE];
+
+/// The end of a log, in which a recovery may take damage for a torn write.
+const TAIL_BYTES: u64 = 128;
+
+const DAMAGED_FILE: Fault = Fault {
+    kind: Some(&DAMAGE),
+    rapid: None,
+    episode: Some(EpisodeForm { weight: 24, applies_to: always, effect: Effect::Maintains, inject: episode_damage }),
+};
+
+/// Only one server of a run is damaged, so that the others have all data. It may then have to serve without its leader.
+fn episode_damage(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
+    stage.heal_all()?;
+    stage.trigger = None;
+    let cluster = stage.run.cluster();
+    let target = stage.shape.servers.iter().copied().find(|it| cluster.has_damaged_disk(*it)).unwrap_or(target);
+    let is_whole = stage.shape.servers.iter().all(|server| cluster.is_running(*server));
+    if !is_whole || !stage.needs_restart.is_empty() || stage.run.runner.has_pending_actions() {
+        return Ok(());
+    }
+    let others = stage.others(target);
+    // Then the damaged server is one of the only two that have the last writes.
+    let absent = if others.len() >= 2 && stage.rng.one_in(2) { stage.rng.any_of(&others) } else { None };
+    stage.kill(absent.as_slice())?;
+    if stage.await_write()? {
+        stage.burst_writes(8)?;
+    }
+    stage.drain()?;
+    let ended = if stage.rng.one_in(2) { stage.shape.servers.clone() } else { vec![target] };
+    stage.kill(&ended)?;
+    if !stage.run.cluster().runs_program(target) {
+        damage_file(stage, target)?;
+    }
+    let last = stage.rng.any_of(&Vec::from_iter(others.into_iter().filter(|other| Some(*other) != absent)));
+    if let Some(last) = last.filter(|_| stage.rng.one_in(2)) {
+        stage.kill(&[last])?;
+        stage.restart(stage.others(last))?;
+        stage.await_write()?;
+        stage.send_rounds(2)?;
+    }
+    stage.heal_all()
+}
+
+fn damage_file(stage: &mut Stage<'_>, server: NodeName) -> Result<(), Halt> {
+    let is_plain = |character: char| character.is_ascii_graphic() && !"\"\\*${}".contains(character);
+    let mut files = stage.run.cluster().data_files(server).map_err(|error| Halt::Run(error.into()))?;
+    files.retain(|(path, length)| *length > 0 && path.chars().all(is_plain));
+    if files.is_empty() {
+        return Ok(());
+    }
+    // Large files hold the data, and small ones the terms and the indices.
+    let is_by_size = stage.rng.one_in(2);
+    let weights: Vec<_> = files.iter().map(|file| (if is_by_size { file.1 } else { 1 }, file)).collect();
+    let (path, length) = stage.rng.weighted(&weights);
+    let range = if stage.rng.one_in(3) { TAIL_BYTES.min(*length) } else { *length };
+    let offset = length - 1 - stage.rng.below(range);
+    let fault = if stage.rng.one_in(3) { DiskFault::Truncate { length: offset } } else { DiskFault::Flip { offset } };
+    stage.inject(ServerAction::Damage(server, fault, path.as_str().into()))
+}
