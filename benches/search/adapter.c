@@ -1,36 +1,10 @@
 // An adapter for the stores in programs/, which know only integer keys and cannot list them.
 //
-// A key that is a string becomes its hash. Values must be integers, also if they are written as strings. After an I/O
-// error the adapter exits, which leaves the outcome unknown.
+// After an I/O error the adapter exits, which leaves the outcome unknown.
+#include "requests.h"
 #include <arpa/inet.h>
 #include <stdbool.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
-
-enum { PORT = 6379, MAX_LINE = 1024 };
-enum { UNAVAILABLE = 11, UNKNOWN = 13, NO_VALUE = 20, MISMATCH = 22 };
-
-// Returns the text after `"NAME":`.
-static const char *field(const char *line, const char *name) {
-    char pattern[32];
-    snprintf(pattern, sizeof pattern, "\"%s\":", name);
-    const char *found = strstr(line, pattern);
-    if (!found) exit(1);
-    return found + strlen(pattern);
-}
-
-static long long number(const char *text) { return atoll(text + (*text == '"')); }
-
-// FNV-1a, above the keys of workloads.
-static long long key_of(const char *text) {
-    if (*text != '"') return number(text);
-    uint32_t hash = 2166136261u;
-    while (*++text != '"') hash = (hash ^ (unsigned char)*text) * 16777619u;
-    return (1LL << 32) + hash;
-}
 
 static FILE *connect_to(const char *address) {
     int server = socket(AF_INET, SOCK_STREAM, 0);
@@ -40,27 +14,11 @@ static FILE *connect_to(const char *address) {
     return NULL;
 }
 
-// The stores tell commands apart by the number of their words, and ignore the lengths.
-static void send_words(FILE *server, int count, const long long *words) {
+static void send_request(FILE *server, const char *line) {
     char text[MAX_LINE];
-    int length = sprintf(text, "*%d\r\n", count);
-    for (int i = 0; i < count; i++) length += sprintf(text + length, "$0\r\n%lld\r\n", words[i]);
+    write_command(line, text);
     if (dprintf(fileno(server), "%s", text) < 0) exit(1);
 }
-
-static void send_request(FILE *server, const char *line) {
-    const char *type = field(line, "type");
-    long long key = key_of(field(line, "key"));
-    if (type[1] == 'w') {
-        send_words(server, 3, (long long[]){0, key, number(field(line, "value"))});
-    } else if (type[1] == 'r') {
-        send_words(server, 4, (long long[]){0, 0, 0, key});
-    } else {
-        send_words(server, 6, (long long[]){0, 0, 0, key, number(field(line, "from")), number(field(line, "to"))});
-    }
-}
-
-static void write_error(int code, char *body) { sprintf(body, "\"type\":\"error\",\"code\":%d", code); }
 
 static void read_line(FILE *server, char *line) {
     if (!fgets(line, MAX_LINE, server)) exit(1);
@@ -101,7 +59,6 @@ int main(int count, char **arguments) {
         } else {
             write_error(UNAVAILABLE, body);
         }
-        printf("{\"body\":{\"in_reply_to\":%lld,%s}}\n", number(field(line, "msg_id")), body);
-        fflush(stdout);
+        print_reply(line, body);
     }
 }

@@ -2,6 +2,9 @@
 //
 // A disk error ends the process. A program rewrites its log at startup, because what it has read may not be durable:
 // after a failed sync, even another sync does not save it.
+//
+// Under DYNAMIC, a header before the mark counts the durable records, which tells damage from a torn append. It costs a
+// second sync for each append. A server with a damaged file refuses to start.
 #include "node.h"
 #include <fcntl.h>
 
@@ -21,8 +24,31 @@ static bool write_records(int fd, const Record *records, int count) {
         push(&sealed, records[i]);
         sealed.at[i].checksum = checksum(records[i]);
     }
-    ssize_t size = count * sizeof(Record);
-    return !count || write(fd, sealed.at, size) == size;
+    for (size_t done = 0, size = count * sizeof(Record); done < size;) {
+        ssize_t written = write(fd, (char *)sealed.at + done, size - done);
+        if (written < 0) return false;
+        if (bug("ignores-short-write")) break;
+        done += written;
+    }
+    return true;
+}
+
+// Counts the records up to the file's offset.
+static bool write_header(int fd) {
+    Record header = {.index = lseek(fd, 0, SEEK_CUR) / sizeof header - 1};
+    header.checksum = checksum(header);
+    return pwrite(fd, &header, sizeof header, 0) == sizeof header;
+}
+
+static void apply_header(const char *name, Records *records) {
+    int durable = records->count ? records->at[0].index : 0;
+    if (durable < 1 || durable >= records->count) die("%s is damaged", name);
+    records->count = durable;
+    memmove(records->at, records->at + 1, records->count * sizeof(Record));
+}
+
+static bool is_intact(const char *name, Record record) {
+    return record.checksum == checksum(record) || (bug("snapshot-unchecked") && !strcmp(name, "snapshot"));
 }
 
 // Returns the records before the first torn one, or an empty mark if there are none.
@@ -33,11 +59,12 @@ Records read_file(const char *name) {
     if (file) {
         Record record;
         size_t size;
-        while ((size = fread(&record, 1, sizeof record, file)) == sizeof record && record.checksum == checksum(record))
+        while ((size = fread(&record, 1, sizeof record, file)) == sizeof record && is_intact(name, record))
             push(&records, record);
         if (ferror(file) && !bug("read-error-is-empty")) die("cannot read %s: %m", name);
         if (size && bug("torn-tail-is-fatal")) die("%s has an incomplete record", name);
         fclose(file);
+        if (DYNAMIC) apply_header(name, &records);
     }
     if (!records.count) push(&records, (Record){0});
     return records;
@@ -49,7 +76,9 @@ bool try_replace_file(const char *name, Record mark, Records records, bool sync)
     snprintf(temporary, sizeof temporary, in_place ? "%s" : "%s.tmp", name);
     int fd = open(temporary, O_WRONLY | O_CREAT | (bug("leftover-file") ? O_EXCL : O_TRUNC), 0644);
     if (fd < 0) return false;
-    bool saved = write_records(fd, &mark, 1) && write_records(fd, records.at, records.count) && !(sync && fsync(fd));
+    if (DYNAMIC) lseek(fd, sizeof(Record), SEEK_SET);
+    bool saved = write_records(fd, &mark, 1) && write_records(fd, records.at, records.count);
+    saved = saved && (!DYNAMIC || write_header(fd)) && !(sync && fsync(fd));
     close(fd);
     if (!saved || (!in_place && rename(temporary, name))) return false;
     if (bug("rename-unsynced")) return true;
@@ -66,8 +95,9 @@ void replace_file(const char *name, Record mark, Records records) {
 void rewrite_log(Record mark, Records records) {
     if (log_fd >= 0) close(log_fd);
     replace_file("log", mark, records);
-    log_fd = open("log", O_WRONLY | O_APPEND);
+    log_fd = open("log", DYNAMIC ? O_WRONLY : O_WRONLY | O_APPEND);
     if (log_fd < 0) die("cannot open the log: %m");
+    if (DYNAMIC) lseek(log_fd, 0, SEEK_END);
 }
 
 bool try_append_log(const Record *records, int count) { return write_records(log_fd, records, count); }
@@ -78,4 +108,5 @@ void append_log(const Record *records, int count) {
 
 void sync_log(void) {
     if (fdatasync(log_fd) && !bug("ignores-sync-error")) die("cannot sync the log: %m");
+    if (DYNAMIC && (!write_header(log_fd) || fdatasync(log_fd))) die("cannot save the log's header: %m");
 }

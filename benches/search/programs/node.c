@@ -2,6 +2,8 @@
 //
 // The server with the lower id dials, and sends nothing until it is greeted. An abandoned connection that is accepted
 // late therefore delivers no old message. Silent links are replaced, so recovery does not wait for TCP's backoff.
+// Under DYNAMIC, an address identifies nobody. A server then dials the port for clients, and says `PEER FROM TO`. If it
+// has the higher id, that only asks the other to dial, which may not know of it yet.
 // Deliberately missing: pipelined requests, and Lua. A script of six words is a CAS, and one of four is a GET.
 #include "node.h"
 #include <arpa/inet.h>
@@ -12,7 +14,7 @@
 
 enum { CLIENT_PORT = 6379, PEER_PORT = 7000, SUBNET = 10 << 24, FIRST_CLIENT = SERVERS + 1 };
 enum { MAX_CONNECTIONS = 512, MAX_IN_FLIGHT = 100, MAX_BUFFER = 1 << 26, MAX_RECORDS = 1 << 20, MAX_WORDS = 6 };
-enum { FIRST_DIAL_MS = 20, DIAL_TIMEOUT_MS = 2000, MAX_WAIT_MS = 60000 };
+enum { FIRST_DIAL_MS = 20, DIAL_TIMEOUT_MS = 2000, MAX_WAIT_MS = 60000, INVITATION_MS = 5000 };
 
 typedef struct {
     char *bytes;
@@ -24,13 +26,16 @@ typedef struct {
     Buffer input, output;
     int64_t deadline_ms; // Of a client's request, a link's silence, or the pause before dialing.
     int64_t sent_ms;
+    int64_t invited_until_ms; // The peer has asked for a link.
+    uint32_t address; // The one that was dialed.
     int dials;
     bool greeted, waiting;
     Request request;
     int forwarded_to; // The peer that has the request, or 0.
 } Connection;
 
-int self;
+int self, version = 1;
+Servers first_members, wanted_peers;
 int64_t now_ms;
 static int64_t wake_ms, last_id;
 static const char *selected_bug;
@@ -96,7 +101,8 @@ static void respond(Connection *client, Result result) {
     if (result.status == REJECTED) strcpy(text, "-TRYAGAIN not serving\r\n");
     else if (result.status == UNKNOWN) strcpy(text, "-TIMEOUT the outcome is unknown\r\n");
     else if (kind == SET) strcpy(text, "+OK\r\n");
-    else if (kind == CAS) sprintf(text, ":%d\r\n", result.status == MISSING ? -1 : result.status == DONE);
+    else if (kind == CAS || kind == ADD || kind == REMOVE)
+        sprintf(text, ":%d\r\n", result.status == MISSING ? -1 : result.status == DONE);
     else if (result.status == MISSING) strcpy(text, "$-1\r\n");
     else sprintf(text, "$%d\r\n%s\r\n", digits, number);
     extend(&client->output, text, strlen(text));
@@ -122,6 +128,28 @@ void forward(int peer, Request request) {
         if (client->request.id == request.id) client->forwarded_to = peer;
 }
 
+static void greet(int peer);
+
+static void adopt_peer(int slot, int64_t peer, int64_t addressee) {
+    bool is_valid = addressee == self && peer >= 1 && peer <= SERVERS;
+    if (is_valid && peer > self) connections[peer].invited_until_ms = now_ms + INVITATION_MS;
+    if (is_valid && peer < self) {
+        disconnect(peer);
+        connections[peer].fd = connections[slot].fd;
+        connections[slot].fd = 0;
+        greet(peer);
+    }
+    disconnect(slot);
+}
+
+// Returns the kind of an operator's command, or MARK.
+static int command_kind(const char *name) {
+    static const char *const NAMES[] = {"add\r", "remove\r", "compact\r", "list\r", "leads\r"};
+    for (int kind = ADD; DYNAMIC && kind <= LEADS; kind++)
+        if (!strncmp(name, NAMES[kind - ADD], strlen(NAMES[kind - ADD]))) return kind;
+    return MARK;
+}
+
 static void parse_request(int slot) {
     Connection *client = &connections[slot];
     int count = atoi(client->input.bytes + 1);
@@ -135,15 +163,18 @@ static void parse_request(int slot) {
         if (!line) return;
         line++;
     }
+    if (DYNAMIC && !strncmp(name, "PEER\r", 5)) return adopt_peer(slot, words[1], words[2]);
+    int command = command_kind(name);
     bool is_get = !strncmp(name, "GET\r", 4);
     // adapter.c sends 0 in place of each name.
     bool is_known = is_get || *name == '0' || !strncmp(name, "SET\r", 4) || !strncmp(name, "EVAL\r", 5);
     consume(&client->input, line - client->input.bytes);
     static const char UNKNOWN_COMMAND[] = "-ERR unknown command\r\n";
-    if (!is_known) return extend(&client->output, UNKNOWN_COMMAND, strlen(UNKNOWN_COMMAND));
+    if (!is_known && !command) return extend(&client->output, UNKNOWN_COMMAND, strlen(UNKNOWN_COMMAND));
     Record operation = {count == 4 ? GET : CAS, .key = words[3], .expected = words[4], .value = words[5]};
     if (is_get) operation = (Record){GET, .key = words[1]};
     if (count == 3) operation = (Record){SET, .key = words[1], .value = words[2]};
+    if (command) operation = (Record){command, .key = words[1]};
     client->request = (Request){self, bug("reuses-request-ids") ? slot : unique_id(), operation};
     client->waiting = true;
     client->forwarded_to = 0;
@@ -225,10 +256,27 @@ static void dial(int peer) {
     Connection *link = &connections[peer];
     if (bug("stops-redialing") && link->dials++ >= 10) return;
     struct sockaddr_in address = {AF_INET, htons(PEER_PORT), .sin_addr = {htonl(SUBNET + peer)}};
+    if (DYNAMIC) {
+        address = (struct sockaddr_in){AF_INET, htons(CLIENT_PORT), .sin_addr = {link->address}};
+        char text[64];
+        extend(&link->output, text, sprintf(text, "*3\r\n$4\r\nPEER\r\n$2\r\n%02d\r\n$2\r\n%02d\r\n", self, peer));
+    }
     link->fd = new_socket();
     link->deadline_ms = now_ms + DIAL_TIMEOUT_MS;
     due(link->deadline_ms);
     if (connect(link->fd, (struct sockaddr *)&address, sizeof address) && errno != EINPROGRESS) disconnect(peer);
+}
+
+// An attempt to reach a former address is given up.
+static void dial_by_name(int peer) {
+    Connection *link = &connections[peer];
+    if (link->greeted || !(wanted_peers & ONLY(peer) || now_ms < link->invited_until_ms)) return;
+    uint32_t address = look_up(peer);
+    if (link->fd && address != link->address) disconnect(peer);
+    link->address = address;
+    if (link->fd || !due(link->deadline_ms)) return;
+    if (address) dial(peer);
+    else disconnect(peer);
 }
 
 static bool trusts_old_links(void) { return self == SERVERS && bug("keeps-half-open-link"); }
@@ -266,7 +314,8 @@ static void check_timeouts(void) {
     EACH_PEER(peer) {
         Connection *link = &connections[peer];
         if (link->fd && due(link->deadline_ms)) disconnect(peer);
-        if (!link->fd && peer > self && due(link->deadline_ms)) dial(peer);
+        if (DYNAMIC) dial_by_name(peer);
+        else if (!link->fd && peer > self && due(link->deadline_ms)) dial(peer);
         while (link->greeted && due(link->sent_ms + LINK_TIMEOUT_MS / 3))
             post(peer, (Message){.type = KEEPALIVE}, NULL);
     }
@@ -293,10 +342,21 @@ static void wait_and_receive(int peer_listener, int client_listener) {
 
 static void request_stop(int signal) { stopping = signal; }
 
-int main(int count, char **arguments) {
-    self = count == 4 ? atoi(arguments[1]) : 0;
-    if (self < 1 || self > SERVERS || chdir(arguments[2])) die("usage: PROGRAM ID DIRECTORY BUG");
+static void parse_arguments(int count, char **arguments) {
+    self = (DYNAMIC ? count == 5 || count == 6 : count == 4) ? atoi(arguments[1]) : 0;
+    if (self < 1 || self > SERVERS || chdir(arguments[2]))
+        die("usage: PROGRAM ID DIRECTORY BUG%s", DYNAMIC ? " VERSION [IDS]" : "");
     selected_bug = arguments[3];
+    if (DYNAMIC) version = atoi(arguments[4]);
+    else first_members = ONLY(1) | ONLY(2) | ONLY(3);
+    for (char *id = count == 6 ? strtok(arguments[5], ",") : NULL; id; id = strtok(NULL, ",")) {
+        if (atoi(id) < 1 || atoi(id) > SERVERS) die("no server has the id %s", id);
+        first_members |= ONLY(atoi(id));
+    }
+}
+
+int main(int count, char **arguments) {
+    parse_arguments(count, arguments);
     // SIGTERM arrives only during the wait, so it cannot be missed.
     sigset_t blocked;
     sigemptyset(&blocked);
@@ -312,7 +372,7 @@ int main(int count, char **arguments) {
     on_start();
     // Peers that start at the same time are not listening yet.
     EACH_PEER(peer) connections[peer].deadline_ms = now_ms + FIRST_DIAL_MS;
-    int peer_listener = listen_on(PEER_PORT), client_listener = listen_on(CLIENT_PORT);
+    int peer_listener = DYNAMIC ? -1 : listen_on(PEER_PORT), client_listener = listen_on(CLIENT_PORT);
     while (!stopping) {
         wake_ms = now_ms + MAX_WAIT_MS;
         check_timeouts();

@@ -1,6 +1,9 @@
 // What the three programs share: an event loop, links to peers, RESP clients, files and a table of registers.
 //
 // Usage: PROGRAM ID DIRECTORY BUG, where ID is 1, 2 or 3, and BUG is `none` for the correct variant.
+//
+// With -DDYNAMIC=1, servers find each other by name, accept an operator's commands, and detect damaged files.
+// Usage: PROGRAM ID DIRECTORY BUG VERSION [IDS], with the first members, or none for a server that will be added.
 #pragma once
 #define _GNU_SOURCE
 #include <errno.h>
@@ -13,12 +16,19 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SERVERS = 3 };
+#ifndef DYNAMIC
+#define DYNAMIC 0
+#endif
+
+enum { SERVERS = DYNAMIC ? 30 : 3 }; // The highest id.
+typedef uint32_t Servers;
+#define ONLY(server) ((Servers)1 << (server))
 #define EACH_PEER(peer) for (int peer = 1; peer <= SERVERS; peer++) if (peer != self)
 
 // An operation, a log entry or a register. A MARK carries metadata and changes no register.
+// The value of MEMBERS is a set of servers. The kinds after it are commands, and never reach a log.
 typedef struct {
-    enum { MARK, GET, SET, CAS } kind;
+    enum { MARK, GET, SET, CAS, MEMBERS, ADD, REMOVE, COMPACT, LIST, LEADS } kind;
     int index, term;
     uint32_t checksum;
     int64_t key, value, expected;
@@ -60,7 +70,9 @@ void on_turn(void); // Runs before any message leaves, and before each wait.
 void on_stop(void);
 
 // node.c
-extern int self;
+extern int self, version;
+extern Servers first_members;
+extern Servers wanted_peers; // Those to which links are made. Other servers can ask for one.
 extern int64_t now_ms; // The monotonic time at the start of this turn.
 int64_t clock_ms(clockid_t clock);
 bool due(int64_t deadline_ms); // If the deadline is still ahead, the next wait ends there at the latest.
@@ -75,6 +87,10 @@ void answer(Request request, Result result);
 void reject(Request request);
 #define say(format, ...) fprintf(stderr, format "\n", ##__VA_ARGS__)
 #define die(...) (say("fatal: " __VA_ARGS__), exit(1))
+
+// names.c
+// Returns the last known address, or 0, and looks the name up again in the background.
+uint32_t look_up(int peer);
 
 // table.c
 extern Records table;

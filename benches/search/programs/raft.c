@@ -1,15 +1,20 @@
-// Raft for three servers, with snapshots, PreVote, CheckQuorum, ReadIndex and forwarding (Ongaro 2014).
+// Raft with snapshots, PreVote, CheckQuorum, ReadIndex, forwarding and single-server changes (Ongaro 2014).
 //
-// A server and any one peer are a majority. Messages leave after `on_turn`, which syncs the log.
+// Messages leave after `on_turn`, which syncs the log. The last entry of the kind MEMBERS is in force, committed or
+// not. Each term begins with such an entry, so a leader commits in its own term before it changes the members. A
+// snapshot's mark has them as its value.
+//
+// Version 2 has a second format for snapshots, which it sends only to servers that have reported that version.
 #include "node.h"
 
 const int LINK_TIMEOUT_MS = 2000, REDIAL_MS = 100, REQUEST_TIMEOUT_MS = 1000;
 enum { HEARTBEAT_MS = 100, ELECTION_MS = 200, QUORUM_MS = 600, MAX_BACKOFF = 3 };
 enum { SNAPSHOT_ENTRIES = 150, MAX_WAITING = 1024 };
+enum { PLAIN_KEYS, KEY_DIFFERENCES }; // The formats of a snapshot.
 enum { PREVOTE = FIRST_PROGRAM_TYPE, PREVOTED, VOTE, VOTED, APPEND, SNAPSHOT, APPENDED };
 
 typedef struct {
-    int next, match;
+    int next, version;
     int64_t rewound_round; // Rejections up to this round have been handled.
     bool probing, installing;
 } Progress;
@@ -26,13 +31,63 @@ static int term, voted_for, leader, commit, backoff, waiting_count;
 static Record base; // The index and term of the snapshot.
 static Records entries;
 static bool unsynced;
-static int64_t election_ms, heartbeat_ms, contact_ms, sent_round, confirmed_round;
+static int64_t election_ms, heartbeat_ms, contact_ms, sent_round;
 static Progress progress[SERVERS + 1];
+static int64_t matches[SERVERS + 1], confirmed_rounds[SERVERS + 1], contacts_ms[SERVERS + 1];
+static Servers members, votes;
+static Servers recent_members; // Those of the commit index, and of all later entries.
+static int members_index, replayed_index;
+static int learner, learner_goal; // The server that catches up before it is added, and the index that it must reach.
 static Waiting waiting[MAX_WAITING];
 
 static int last_index(void) { return base.index + entries.count; }
 static Record *entry(int index) { return index == base.index ? &base : &entries.at[index - base.index - 1]; }
 static void delay_election(void) { election_ms = now_ms + ((ELECTION_MS + random() % (ELECTION_MS / 2)) << backoff); }
+
+static bool is_majority(Servers servers) {
+    return 2 * __builtin_popcount(servers & members) > __builtin_popcount(members);
+}
+
+// Returns the highest value that a majority has reached.
+static int64_t majority_value(int64_t *values, int64_t own) {
+    values[self] = own;
+    Servers counted = members | (bug("removed-leader-counts-itself") ? ONLY(self) : 0);
+    int64_t sorted[SERVERS];
+    int count = 0;
+    for (int server = 1; server <= SERVERS; server++) {
+        if (!(counted & ONLY(server))) continue;
+        int place = count++;
+        for (; place && sorted[place - 1] < values[server]; place--) sorted[place] = sorted[place - 1];
+        sorted[place] = values[server];
+    }
+    return count ? sorted[__builtin_popcount(members) / 2] : 0;
+}
+
+static bool sets_members(int index) {
+    return entry(index)->kind == MEMBERS && (index > replayed_index || !bug("replay-skips-members"));
+}
+
+// Returns the index of the entry or snapshot whose members are in force at `index`.
+static int members_source(int index) {
+    while (index > base.index && !sets_members(index)) index--;
+    return index;
+}
+
+static Record mark_at(int index) {
+    return (Record){.index = index, .term = entry(index)->term, .value = entry(members_source(index))->value};
+}
+
+static void update_members(void) {
+    int index = members_source(last_index());
+    if (index > members_index || !index || !bug("keeps-truncated-members")) {
+        members_index = index;
+        members = entry(index)->value;
+    }
+    recent_members = members | mark_at(commit).value;
+    for (int i = commit + 1; i < index; i++)
+        if (sets_members(i)) recent_members |= entry(i)->value;
+    wanted_peers = recent_members | ONLY(learner);
+}
 
 static void save_vote(void) {
     if (!bug("forgets-term")) replace_file("vote", (Record){.term = term, .value = voted_for}, (Records){0});
@@ -47,7 +102,12 @@ static void place(Record record) {
 }
 
 static void store(const Record *records, int count) {
-    for (int i = 0; i < count; i++) place(records[i]);
+    bool affects_members = count && records[0].index <= members_index;
+    for (int i = 0; i < count; i++) {
+        place(records[i]);
+        affects_members |= records[i].kind == MEMBERS;
+    }
+    if (affects_members) update_members();
     append_log(records, count);
     unsynced |= count > 0;
 }
@@ -66,14 +126,44 @@ static void compact(Record mark) {
     if (entries.count) memmove(entries.at, entry(mark.index + 1), entries.count * sizeof(Record));
     base = mark;
     commit = mark.index;
+    update_members();
     rewrite_log(base, entries);
 }
 
+// The result is valid until the next call.
+static Records encode_table(int format) {
+    if (format == PLAIN_KEYS) return table;
+    static Records encoded;
+    encoded.count = 0;
+    for (int i = 0; i < table.count; i++) {
+        push(&encoded, table.at[i]);
+        if (i) encoded.at[i].key -= table.at[i - 1].key;
+    }
+    return encoded;
+}
+
+static void decode_table(int format, const Record *records, int count) {
+    if (version == 1 || format == PLAIN_KEYS) return load_table(records, count);
+    table.count = 0;
+    int64_t key = 0;
+    for (int i = 0; i < count; i++) {
+        key += records[i].key;
+        execute((Record){SET, .key = key, .value = records[i].value});
+    }
+}
+
+static int format_of(int server_version) { return server_version >= 2 ? KEY_DIFFERENCES : PLAIN_KEYS; }
+
+// In the file, the mark's key is the format.
+static bool try_save_snapshot(Record mark, bool sync) {
+    mark.key = format_of(version);
+    return try_replace_file("snapshot", mark, encode_table(mark.key), sync);
+}
+
 static void take_snapshot(void) {
-    Record mark = {.index = commit, .term = entry(commit)->term};
+    Record mark = mark_at(commit);
     say("taking a snapshot at index %d", commit);
-    if (!try_replace_file("snapshot", mark, table, true) && !bug("ignores-snapshot-error"))
-        die("cannot save the snapshot: %m");
+    if (!try_save_snapshot(mark, true) && !bug("ignores-snapshot-error")) die("cannot save the snapshot: %m");
     compact(mark);
 }
 
@@ -82,9 +172,16 @@ static void finish(int slot, Result result) {
     waiting[slot] = waiting[--waiting_count];
 }
 
+// An entry of the kind MEMBERS has the previous members as `expected`.
+static Result apply(Record record) {
+    if (record.kind != MEMBERS) return execute(record);
+    update_members();
+    return (Result){record.value == record.expected ? DIFFERENT : DONE, 0};
+}
+
 static void commit_to(int index) {
     while (commit < index) {
-        Result result = execute(*entry(++commit));
+        Result result = apply(*entry(++commit));
         for (int i = waiting_count; i--;)
             if (waiting[i].index == commit) finish(i, result);
     }
@@ -97,13 +194,14 @@ static void step_down(void) {
     }
     while (waiting_count) finish(0, (Result){bug("rejects-pending-writes") ? REJECTED : UNKNOWN, 0});
     role = FOLLOWER;
-    leader = 0;
+    leader = learner = 0;
 }
 
 static void ask_for_votes(int type) {
     delay_election();
+    votes = ONLY(self);
     Message message = {type, .term = term, .index = last_index(), .log_term = entry(last_index())->term};
-    EACH_PEER(peer) post(peer, message, NULL);
+    EACH_PEER(peer) if (members & ONLY(peer)) post(peer, message, NULL);
 }
 
 static void become_candidate(void) {
@@ -116,16 +214,30 @@ static void become_candidate(void) {
     ask_for_votes(VOTE);
 }
 
+static void reset_progress(int peer) {
+    progress[peer] = (Progress){.next = last_index() + 1};
+    matches[peer] = 0;
+    contacts_ms[peer] = now_ms;
+}
+
 static void become_leader(void) {
     say("leading term %d", term);
     role = LEADER;
     leader = self;
-    contact_ms = heartbeat_ms = now_ms;
-    EACH_PEER(peer) progress[peer] = (Progress){.next = last_index() + 1};
-    if (!bug("reads-before-first-commit")) propose((Record){0});
+    heartbeat_ms = now_ms;
+    EACH_PEER(peer) reset_progress(peer);
+    if (!bug("reads-before-first-commit")) propose((Record){MEMBERS, .value = members});
+}
+
+static void count_vote(int from) {
+    votes |= ONLY(from);
+    if (role == PRECANDIDATE && is_majority(votes)) become_candidate();
+    if (role == CANDIDATE && is_majority(votes)) become_leader();
 }
 
 static void consider_vote(int from, Message message) {
+    // Until it has caught up, a new server could be mistaken for an earlier one with its id.
+    if (!members && !last_index()) return;
     int log_term = bug("votes-by-log-length") ? message.log_term : entry(last_index())->term;
     if (message.log_term < log_term || (message.log_term == log_term && message.index < last_index())) return;
     if (message.type == PREVOTE) {
@@ -141,6 +253,7 @@ static void consider_vote(int from, Message message) {
 
 static void replicate(int peer) {
     Progress *follower = &progress[peer];
+    if (!(wanted_peers & ONLY(peer))) return;
     if (!connected(peer) || (follower->installing && bug("never-repeats-snapshot"))) return;
     Message message = {APPEND, .term = term, .commit = commit, .id = sent_round};
     if (follower->next <= base.index) {
@@ -149,7 +262,9 @@ static void replicate(int peer) {
         message.index = commit;
         message.log_term = entry(commit)->term;
         message.count = table.count;
-        post(peer, message, table.at);
+        message.value = mark_at(commit).value;
+        message.status = format_of(bug("sends-new-format") ? version : MIN(version, follower->version));
+        post(peer, message, encode_table(message.status).at);
         follower->next = commit + 1;
         follower->installing = true;
         return;
@@ -164,10 +279,10 @@ static void replicate(int peer) {
 static int install_snapshot(Message message, const Record *records) {
     if (message.index <= commit) return commit;
     say("installing a snapshot at index %d", message.index);
-    Record mark = {.index = message.index, .term = message.log_term};
-    load_table(records, message.count);
-    if (!try_replace_file("snapshot", mark, table, !bug("received-snapshot-unsynced")))
-        die("cannot save the snapshot: %m");
+    Record mark = {.index = message.index, .term = message.log_term, .value = message.value};
+    if (bug("snapshot-omits-members")) mark.value = members;
+    decode_table(message.status, records, message.count);
+    if (!try_save_snapshot(mark, !bug("received-snapshot-unsynced"))) die("cannot save the snapshot: %m");
     compact(mark);
     return commit;
 }
@@ -195,19 +310,26 @@ static void follow(int from, Message message, const Record *records) {
     backoff = 0;
     delay_election();
     int match = message.type == SNAPSHOT ? install_snapshot(message, records) : append_entries(message, records);
-    Message reply = {APPENDED, .term = term, .index = match, .commit = commit, .id = message.id};
+    Message reply = {APPENDED, .term = term, .index = match, .commit = commit, .server = version, .id = message.id};
     post(from, reply, NULL);
+}
+
+// The leader's own entries count once they are synced.
+static void advance_commit(void) {
+    int index = majority_value(matches, unsynced && members == ONLY(self) ? 0 : last_index());
+    if (index > commit && entry(index)->term == term) commit_to(index);
 }
 
 static void note_progress(int from, Message message) {
     Progress *follower = &progress[from];
-    contact_ms = now_ms;
-    confirmed_round = MAX(confirmed_round, message.id);
+    contacts_ms[from] = now_ms;
+    confirmed_rounds[from] = MAX(confirmed_rounds[from], message.id);
+    follower->version = message.server;
     if (message.index >= 0) {
         if (follower->probing) heartbeat_ms = now_ms;
-        follower->match = MAX(follower->match, MIN(message.index, last_index()));
+        matches[from] = MAX(matches[from], MIN(message.index, last_index()));
         follower->probing = follower->installing = false;
-        if (follower->match > commit && entry(follower->match)->term == term) commit_to(follower->match);
+        advance_commit();
     } else if (message.id > follower->rewound_round) {
         follower->next = MIN(message.commit, last_index()) + 1;
         follower->rewound_round = sent_round;
@@ -226,8 +348,8 @@ void on_message(int from, Message message, const Record *records) {
     // A rejection of round 0 tells the sender the term, and has no other effect.
     if (message.term < term) post(from, (Message){APPENDED, .term = term, .index = -1}, NULL);
     else if (message.type == PREVOTE || message.type == VOTE) consider_vote(from, message);
-    else if (message.type == PREVOTED && role == PRECANDIDATE) become_candidate();
-    else if (message.type == VOTED && role == CANDIDATE) become_leader();
+    else if (message.type == PREVOTED && role == PRECANDIDATE) count_vote(from);
+    else if (message.type == VOTED && role == CANDIDATE) count_vote(from);
     else if (message.type == APPEND || message.type == SNAPSHOT) follow(from, message, records);
     else if (message.type == APPENDED && role == LEADER) note_progress(from, message);
 }
@@ -251,12 +373,43 @@ static void propose_in_parallel(Request request) {
     answer(request, (Result){UNKNOWN, 0});
 }
 
+// A server is added only when it has caught up (section 4.2.1).
+static bool has_caught_up(int server) {
+    if (learner != server) {
+        learner = server;
+        learner_goal = last_index();
+        reset_progress(server);
+        update_members();
+    }
+    return matches[server] >= learner_goal;
+}
+
+// A repeated command is committed too, because only that proves that this leader's members are current.
+static void change_members(Request request) {
+    int64_t server = request.operation.key;
+    if (server < 1 || server > SERVERS || members_index > commit) return reject(request);
+    Servers changed = request.operation.kind == ADD ? members | ONLY(server) : members & ~ONLY(server);
+    if (!changed || (changed & ~members && !has_caught_up(server))) return reject(request);
+    say("proposing the members %#x", changed);
+    learner = 0;
+    propose((Record){MEMBERS, .value = changed, .expected = members});
+    waiting[waiting_count++] = (Waiting){request, .index = last_index()};
+}
+
+static void serve_locally(Request request) {
+    if (request.operation.kind == COMPACT) take_snapshot();
+    answer(request, (Result){DONE, request.operation.kind == LEADS ? role == LEADER : members});
+}
+
 void on_request(Request request) {
+    if (request.operation.kind >= COMPACT) return serve_locally(request);
     if (role != LEADER) return forward(leader, request);
     if (waiting_count == MAX_WAITING) return reject(request);
     if (request.operation.kind == GET) {
         waiting[waiting_count++] = (Waiting){request, .round = bug("reads-without-quorum") ? 0 : sent_round + 1};
         heartbeat_ms = now_ms;
+    } else if (request.operation.kind >= ADD) {
+        change_members(request);
     } else if (bug("reuses-failed-index")) {
         propose_in_parallel(request);
     } else {
@@ -268,20 +421,34 @@ void on_request(Request request) {
 static void serve_reads(void) {
     // Only an entry of its own term tells a leader what is committed (section 6.4).
     if (entry(commit)->term != term && !bug("reads-before-first-commit")) return;
+    int64_t confirmed_round = majority_value(confirmed_rounds, sent_round);
     for (int i = waiting_count; i--;)
         if (!waiting[i].index && waiting[i].round <= confirmed_round) finish(i, execute(waiting[i].request.operation));
+}
+
+static void check_leadership(void) {
+    bool is_removed = !(members & ONLY(self)) && members_index <= commit;
+    if (is_removed || due(majority_value(contacts_ms, now_ms) + QUORUM_MS * MAX(backoff, 1))) step_down();
+}
+
+// A server may be needed until its removal is committed (section 4.2.2).
+static void campaign(void) {
+    leader = 0;
+    role = recent_members & ONLY(self) ? PRECANDIDATE : FOLLOWER;
+    if (role == FOLLOWER) return delay_election();
+    ask_for_votes(PREVOTE);
+    count_vote(self);
 }
 
 void on_turn(void) {
     if (unsynced && (role == LEADER || !bug("follower-skips-sync"))) sync_log();
     unsynced = false;
-    if (role == LEADER && due(contact_ms + QUORUM_MS * MAX(backoff, 1))) step_down();
-    while (role != LEADER && due(election_ms)) {
-        role = PRECANDIDATE;
-        leader = 0;
-        ask_for_votes(PREVOTE);
-    }
-    while (role == LEADER && due(heartbeat_ms)) {
+    if (role == LEADER) advance_commit();
+    if (role == LEADER) check_leadership();
+    while (role != LEADER && due(election_ms)) campaign();
+    // A sole member has just elected itself, and sends its first entry in the next turn.
+    if (unsynced) due(now_ms + 1);
+    while (role == LEADER && !unsynced && due(heartbeat_ms)) {
         sent_round++;
         heartbeat_ms = now_ms + HEARTBEAT_MS;
         EACH_PEER(peer) replicate(peer);
@@ -298,14 +465,19 @@ void on_start(void) {
     if (base.index > snapshot.at[0].index) die("the log begins at index %d, after the snapshot", base.index);
     for (int i = 1; i < log.count; i++) place(log.at[i]);
     if (last_index() < snapshot.at[0].index && bug("log-must-reach-snapshot")) die("the log ends before the snapshot");
-    load_table(snapshot.at, snapshot.count);
-    compact(snapshot.at[0]);
+    replayed_index = last_index();
+    Record mark = snapshot.at[0];
+    if (mark.key > format_of(version)) die("the snapshot is from a later version");
+    if (!mark.index || bug("snapshot-omits-members")) mark.value = first_members;
+    decode_table(mark.key, snapshot.at + 1, snapshot.count - 1);
+    compact(mark);
     say("recovered term %d and index %d", term, last_index());
     // Staggered, so that a script knows the first leader.
-    election_ms = now_ms + self * ELECTION_MS;
+    election_ms = now_ms + (1 + __builtin_popcount(members & (ONLY(self) - 1))) * ELECTION_MS;
 }
 
 void on_connect(int peer) {
+    progress[peer].version = 0;
     if (role == LEADER) replicate(peer);
 }
 
