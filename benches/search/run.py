@@ -15,11 +15,12 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from suites import NO_BUG, Applications, Stores, Suite, Variant
+from suites import NO_BUG, Applications, Operations, Stores, Suite, Variant
 
 POLL_SECONDS = 0.05
 EXIT_SECONDS = 3
 UNDECIDED = 5
+OPEN_SETS = ("tuning", "operations")
 
 
 @dataclass
@@ -38,7 +39,7 @@ def variants(suite: Suite, group: str) -> list[Variant]:
     result = []
     bugs = tomllib.loads((suite.directory / f"{group}.toml").read_text())
     for number, (switch, bug) in enumerate(bugs.items(), 1):
-        name = switch if group == "tuning" else f"{group}-{number}"
+        name = switch if group in OPEN_SETS else f"{group}-{number}"
         result.append(Variant(name, bug["program"], switch, bug["proof"]))
     return result
 
@@ -128,11 +129,11 @@ def prove(suite: Suite, variant: Variant, work: Path, options: argparse.Namespac
 def parse_options() -> tuple[argparse.Namespace, Suite, list[Variant]]:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--master", required=True, type=os.path.abspath, metavar="PATH")
-    parser.add_argument("--suite", choices=["stores", "applications"], default="stores")
+    parser.add_argument("--suite", choices=["stores", "operations", "applications"], default="stores")
     parser.add_argument("--old-syntax", action="store_true", help="write scripts that release 71b86b39 accepts")
-    parser.add_argument("--set", choices=["tuning", "held-out", "unseen", "correct", "proofs"], default="tuning")
+    parser.add_argument("--set", choices=[*Stores.sets, *Operations.sets, "correct", "proofs"])
     parser.add_argument("--only", metavar="NAME,...", help="bugs or programs")
-    parser.add_argument("--cpu-seconds", type=float, help="the budget of each search (40, or 120 for applications)")
+    parser.add_argument("--cpu-seconds", type=float, help="the budget of each search (40, 60 or 120, by suite)")
     parser.add_argument("--seeds", default="1..100000", metavar="A..B", help="not used with --calls")
     parser.add_argument("--jobs", type=int, default=1, help="searches at a time")
     parser.add_argument("--keep", metavar="DIR", help="shrink failures, and keep programs, scripts and output")
@@ -142,7 +143,15 @@ def parse_options() -> tuple[argparse.Namespace, Suite, list[Variant]]:
         parser.error("proofs take no arguments of a search")
     if not Path("/proc/thread-self/children").exists():
         parser.error("measuring CPU time needs a kernel with CONFIG_PROC_CHILDREN")
-    suite: Suite = Stores() if options.suite == "stores" else Applications(options.master, options.old_syntax)
+    suites: dict[str, Suite] = {
+        "stores": Stores(),
+        "operations": Operations(),
+        "applications": Applications(options.master, options.old_syntax),
+    }
+    suite = suites[options.suite]
+    options.set = options.set or suite.sets[0]
+    if options.set not in (*suite.sets, "correct", "proofs"):
+        parser.error(f"the suite {options.suite} has no set {options.set}")
     chosen = variants(suite, options.set)
     if options.only:
         names = set(options.only.split(","))

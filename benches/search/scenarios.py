@@ -13,12 +13,12 @@ import subprocess
 import sys
 import tempfile
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from run import POLL_SECONDS, end, has_exited, process_tree, variants
 
-from suites import HERE, NO_BUG, Stores
+from suites import HERE, NO_BUG, Operations, Stores
 
 ROOT = HERE.parents[1]
 NAIVE = ROOT / "tests" / "trust" / "naive"
@@ -27,11 +27,13 @@ FAILURES = {"failed", "node-fault"}
 
 @dataclass
 class Store:
-    """`systems` has the system file for each bug, and for `NO_BUG`."""
+    """`systems` has the system file for each bug, and for `NO_BUG`. Results of `hidden` bugs are only counted."""
 
     name: str
     promise: str
     systems: dict[str, str]
+    test_arguments: list[str] = field(default_factory=list)
+    hidden: set[str] = field(default_factory=set)
 
 
 def stores_in_c(groups: list[str], work: Path) -> list[Store]:
@@ -47,6 +49,15 @@ def stores_in_c(groups: list[str], work: Path) -> list[Store]:
         systems = {name: f'run "./{program} {{id}} {{data}} {switch}" {options}\n' for name, switch in switches.items()}
         stores.append(Store(program, "consensus", systems))
     return stores
+
+
+def operated_store(groups: list[str], work: Path) -> Store:
+    suite = Operations()
+    suite.prepare(set(suite.programs), work)
+    systems = {bug.name: suite.system(bug.switch) for group in groups for bug in variants(suite, group)}
+    systems[NO_BUG] = suite.system(NO_BUG)
+    hidden = {bug.name for bug in variants(suite, "operations-held-out")}
+    return Store("dynamic", "consensus", systems, ["--require", "damaged-files"], hidden)
 
 
 def naive_stores(work: Path) -> list[Store]:
@@ -104,7 +115,7 @@ def run_suite(master: str, work: Path, system: str, arguments: list[str], budget
 
 def count_found(work: Path, store: Store, options: argparse.Namespace) -> int:
     install_suite(work, store, options)
-    correct = run_suite(options.master, work, store.systems[NO_BUG], [], float("inf"))
+    correct = run_suite(options.master, work, store.systems[NO_BUG], store.test_arguments, float("inf"))
     passing = correct.having({"passed"})
     if not passing:
         sys.exit(f"{store.name} passes no scenario without a bug")
@@ -114,13 +125,16 @@ def count_found(work: Path, store: Store, options: argparse.Namespace) -> int:
         f"in {correct.cpu_seconds:.1f} CPU s; failed or undecided: {failing}",
         flush=True,
     )
+    # `--require` must match a scenario that is selected.
+    arguments = store.test_arguments if any("damaged-files" in script for script in passing) else []
     found = 0
     for bug, system in store.systems.items():
         if bug == NO_BUG:
             continue
-        run = run_suite(options.master, work, system, ["--fail-fast", *passing], options.cpu_seconds)
+        run = run_suite(options.master, work, system, ["--fail-fast", *arguments, *passing], options.cpu_seconds)
         failed = [Path(script).stem for script in run.having(FAILURES)]
-        print(f"  {bug:32} {run.cpu_seconds:5.1f}  {failed[0] if failed else 'not found'}", flush=True)
+        if bug not in store.hidden:
+            print(f"  {bug:32} {run.cpu_seconds:5.1f}  {failed[0] if failed else 'not found'}", flush=True)
         found += bool(failed)
     return found
 
@@ -128,7 +142,8 @@ def count_found(work: Path, store: Store, options: argparse.Namespace) -> int:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--master", required=True, type=os.path.abspath, metavar="PATH")
-    parser.add_argument("--set", nargs="+", choices=[*Stores.sets, "naive"], default=["tuning"])
+    parser.add_argument("--set", nargs="+", choices=[*Stores.sets, *Operations.sets, "naive"], default=["tuning"])
+    parser.add_argument("--correct", action="store_true", help="run only the stores without a bug")
     parser.add_argument("--only", metavar="STORE")
     parser.add_argument("--seed", type=int, default=1, help="the seed of all scenarios")
     parser.add_argument("--named", action="store_true", help="leave out the search")
@@ -137,12 +152,17 @@ def main() -> None:
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as temporary:
         work = Path(temporary)
-        groups = [group for group in options.set if group != "naive"]
+        groups = [group for group in options.set if group in Stores.sets]
         stores = stores_in_c(groups, work) if groups else []
+        if groups := [group for group in options.set if group in Operations.sets]:
+            stores.append(operated_store(groups, work))
         stores += naive_stores(work) if "naive" in options.set else []
         stores = [store for store in stores if options.only in (None, store.name)]
+        if options.correct:
+            stores = [replace(store, systems={NO_BUG: store.systems[NO_BUG]}) for store in stores]
         found = sum(count_found(work, store, options) for store in stores)
-    print(f"found: {found} of {sum(len(store.systems) - 1 for store in stores)}")
+    if not options.correct:
+        print(f"found: {found} of {sum(len(store.systems) - 1 for store in stores)}")
 
 
 if __name__ == "__main__":

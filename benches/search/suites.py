@@ -41,6 +41,38 @@ class Stores:
         return f"./{variant.program} {{id}} {{data}} {variant.switch}"
 
 
+class Operations:
+    """The Raft store with changing members, its operator's commands and its driver."""
+
+    directory = HERE
+    programs = ("dynamic",)
+    sets = ("operations", "operations-held-out")
+    cpu_seconds = 60
+
+    def prepare(self, _programs: set[str], work: Path) -> None:
+        server = [str(HERE / "programs" / f"{name}.c") for name in ["raft", "node", "disk", "table", "names"]]
+        # Programs that look up names need the shared C library.
+        builds = {
+            "dynamic": ["-DDYNAMIC=1", "-pthread", *server],
+            "driver": [str(HERE / "programs" / "driver.c")],
+            "adapter": ["-static", str(HERE / "adapter.c")],
+            "admin": ["-static", str(HERE / "admin.c")],
+        }
+        for name, arguments in builds.items():
+            subprocess.run(["cc", "-O1", "-Wall", "-s", "-o", name, *arguments], cwd=work, check=True)
+
+    def search_arguments(self, variant: Variant, work: Path) -> list[str]:
+        system = work / f"{variant.name}.system.txt"
+        system.write_text(self.system(variant.switch))
+        return ["--system", system.name]
+
+    def script(self, variant: Variant) -> str:
+        return f"{self.system(variant.switch)}cluster servers=3 clients=1\n{variant.proof}"
+
+    def system(self, switch: str) -> str:
+        return (HERE / "dynamic.txt").read_text().replace("BUG", switch)
+
+
 class Applications:
     directory = HERE / "applications"
     programs = ("shop", "ledger")
@@ -74,4 +106,4 @@ def to_old_syntax(script: str) -> str:
     return re.sub(r'run "(.*?)"(.*) restart=on-failure', r'''run "sh -c 'until \1; do sleep 1; done'"\2''', script)
 
 
-Suite = Stores | Applications
+Suite = Stores | Operations | Applications
