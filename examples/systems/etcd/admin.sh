@@ -1,0 +1,20 @@
+# The actions that take more than one command. Usage: admin.sh remove NAME | move-leader NAME | compact
+set -e
+
+# This read is linearizable, so the local member then knows every change of the members that has taken effect.
+header=$(etcdctl get any --write-out fields)
+members=$(etcdctl member list)
+id=$(echo "$members" | sed -n "s|,.*http://$2:2380.*||p")
+
+case $1 in
+  remove) test -z "$id" || etcdctl member remove "$id" ;;
+  move-leader)
+    # Only the leader accepts this, and `etcdctl` would fail if one of several endpoints were down.
+    for endpoint in $(echo "$members" | grep -o 'http://[^:]*:2379'); do
+      etcdctl --endpoints "$endpoint" --dial-timeout 1s move-leader "$id" && exit
+    done
+    exit 1
+    ;;
+  compact) etcdctl compact --physical "$(echo "$header" | sed -n 's/^"Revision" : //p')" ;;
+  *) exit 2 ;;
+esac
