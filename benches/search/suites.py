@@ -62,9 +62,9 @@ class Operations:
             subprocess.run(["cc", "-O1", "-Wall", "-s", "-o", name, *arguments], cwd=work, check=True)
 
     def search_arguments(self, variant: Variant, work: Path) -> list[str]:
-        system = work / f"{variant.name}.system.txt"
-        system.write_text(self.system(variant.switch))
-        return ["--system", system.name]
+        script = work / f"{variant.name}.search.txt"
+        script.write_text(self.script(replace(variant, proof="workload register\n")))
+        return ["--script", script.name]
 
     def script(self, variant: Variant) -> str:
         return f"{self.system(variant.switch)}cluster servers=3 clients=1\n{variant.proof}"
