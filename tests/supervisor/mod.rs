@@ -1,6 +1,8 @@
 //! Tests of unmodified programs in virtual time.
 
 #[cfg(has_supervisor)]
+mod actions;
+#[cfg(has_supervisor)]
 mod adapters;
 mod addressed_servers;
 mod any_program;
@@ -25,6 +27,8 @@ mod compiled_programs;
 #[cfg(has_supervisor)]
 mod consoles;
 #[cfg(has_supervisor)]
+mod damage;
+#[cfg(has_supervisor)]
 mod debug_line;
 #[cfg(has_supervisor)]
 mod debugger;
@@ -38,6 +42,8 @@ mod drive;
 #[cfg(has_supervisor)]
 mod drive_examples;
 #[cfg(has_supervisor)]
+mod drivers;
+#[cfg(has_supervisor)]
 mod host_independence;
 #[cfg(has_supervisor)]
 mod hosts;
@@ -49,6 +55,8 @@ mod launcher_clock;
 mod links;
 mod localhost;
 mod long_commands;
+#[cfg(has_supervisor)]
+mod lookups;
 #[cfg(has_supervisor)]
 mod machine;
 #[cfg(has_supervisor)]

@@ -33,3 +33,11 @@ pub fn master_after(launch: &str, directory: &Path) -> Command {
 pub fn output_of(directory: &Path, script: &str) -> String {
     stdout_of(&Run::start_in(directory, &["--time", "virtual"], script).end())
 }
+
+/// Runs a script in virtual time, and checks its exit code and a part of its messages.
+#[track_caller]
+pub fn assert_ends(directory: &Path, script: &str, code: i32, message: &str) {
+    let output = Run::start_in(directory, &["--time", "virtual"], script).end();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(code) && errors.contains(message), "{script}\n{}\n{errors}", output.status);
+}

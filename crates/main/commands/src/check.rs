@@ -332,7 +332,7 @@ pub fn snapshot_names(statements: &[Statement]) -> Vec<&str> {
 #[must_use]
 pub fn joined_nodes(statements: &[Statement]) -> Vec<NodeName> {
     let mut settings = Settings::default();
-    for statement in statements {
+    for statement in statements.iter().flat_map(Statement::and_nested) {
         statement.action.prepare(&mut settings);
     }
     settings.members.into_iter().chain(settings.clients).collect()

@@ -437,7 +437,9 @@ fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunErr
     if matches!(experiment.system().change_of(node), Some(MemberChange::Leaving | MemberChange::Removed)) {
         return experiment.warn_of_unused(unused_faults);
     }
-    if let Some(end) = unexpected_end.filter(|end| experiment.has_restart_policy(node, end)) {
+    if let Some(end) = unexpected_end
+        && (experiment.has_restart_policy(node, &end) || experiment.excuse_failed_join(node, &end))
+    {
         return experiment.schedule_restart(node, &end, experiment.has_active_fault());
     }
     // Under consensus a client switches to another server automatically.

@@ -36,7 +36,7 @@ mod workload_servers;
 
 use std::collections::BTreeMap;
 
-pub use actions::{ActionDefinition, ActionTarget, Actions, MEMBER_PLACEHOLDER, PendingAction};
+pub use actions::{ActionDefinition, ActionTarget, Actions, MEMBER_PLACEHOLDER, Obstacle, PendingAction};
 pub use console_checks::{ConsoleChecks, HeldExit};
 pub use explanations::Explanations;
 pub use findings::GapOutput;

@@ -15,13 +15,13 @@ use std::iter;
 use splitbrain_core::base::input_text::typed;
 
 use crate::may::name_without_may;
-use crate::notation::{CONSOLE, ROLE, RUN};
+use crate::notation::{ACTION, ADD, CONSOLE, DRIVER, REMOVE, ROLE, RUN, UPGRADE};
 use crate::remarks::remark;
 use crate::source_line::{LineOrigin, MappedLine, SourceLine};
 use crate::words::{SPACES, SeparateParenthesis, Word, Words};
 
 /// The commands whose lines can continue.
-pub(super) const CONTINUED_COMMANDS: [&str; 3] = [RUN, ROLE, CONSOLE];
+pub(super) const CONTINUED_COMMANDS: [&str; 8] = [RUN, ROLE, CONSOLE, DRIVER, ACTION, ADD, REMOVE, UPGRADE];
 
 /// Tells a reader of single lines whether the next one belongs to the same command.
 #[derive(Clone, Copy, Debug, Default)]

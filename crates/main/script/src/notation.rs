@@ -20,6 +20,11 @@ pub(super) const DRIVER: &str = "driver";
 /// The command that declares an action.
 pub(super) const ACTION: &str = "action";
 
+/// The actions that are commands too, and are declared under their own names.
+pub(super) const ADD: &str = "add";
+pub(super) const REMOVE: &str = "remove";
+pub(super) const UPGRADE: &str = "upgrade";
+
 /// The commands of the header that a system may have several of.
 pub(super) const REPEATED_IN_HEADER: [&str; 2] = [CONSOLE, ACTION];
 

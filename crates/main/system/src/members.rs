@@ -3,7 +3,7 @@
 //! Servers that use the node protocol are told their members when they start, so under consensus those are fixed.
 //! Servers with sockets manage their own, so their members are the servers that have joined so far.
 
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Time};
 use splitbrain_orchestrator::RunError;
 use splitbrain_protocols::Consistency;
 
@@ -38,6 +38,18 @@ impl System {
         members.into_iter().collect()
     }
 
+    /// Returns the replicas with sockets that were members at an earlier time.
+    #[must_use]
+    pub fn replicas_at(&self, time: Time) -> Vec<NodeName> {
+        let mut replicas = self.replicas();
+        let present = replicas.first().copied();
+        let is_replica = |server: &NodeName| present.is_none_or(|other| self.are_of_one_service(*server, other));
+        replicas.extend(self.removed_at.keys().filter(|server| self.removed_at[server] > time && is_replica(server)));
+        replicas.retain(|server| self.joined_at[server] <= time);
+        replicas.sort_unstable();
+        replicas
+    }
+
     /// Returns why a server is not, or not certainly, a member.
     #[must_use]
     pub fn change_of(&self, server: NodeName) -> Option<MemberChange> {
@@ -61,6 +73,7 @@ impl System {
             return Ok(());
         }
         self.servers.remove(&server);
+        self.removed_at.insert(server, self.cluster.now());
         self.cluster.note_removal(server);
         let peers: Vec<_> = self.servers().into_iter().filter(|it| self.are_of_one_service(*it, server)).collect();
         for (client, peer) in self.client_links.remove_server(server).into_iter().zip(peers.into_iter().cycle()) {

@@ -20,6 +20,7 @@ mod outcomes;
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
+use splitbrain_core::fault::ProbePurpose;
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode};
 use splitbrain_orchestrator::{NodeSpec, OperationId, PartSource, RunError, SimulatedCluster, StartKind, SystemPart};
@@ -62,8 +63,6 @@ pub struct Sessions {
     /// The incarnation of each node that has finished with those lines.
     ready_consoles: BTreeMap<NodeName, Option<Incarnation>>,
     console_requests: Vec<OpenRequest>,
-    /// For each client with a driver, the caller that hands over its operations.
-    driver_callers: BTreeMap<NodeName, NodeName>,
 }
 
 /// One operation of a client.
@@ -260,6 +259,12 @@ impl System {
             return Ok(Progress::Ended(session.error(ErrorCode::NO_SERVER, text)));
         }
         let now = self.cluster.now();
+        if session.uses_driver && self.cluster.is_paused(client) {
+            self.cluster.probe_node(client, ProbePurpose::Transfer);
+            session.last_error = Some(format!("{client} is paused"));
+            session.next_attempt = now + FIRST_PAUSE;
+            return Ok(Progress::Waits);
+        }
         session.probe_until.take_if(|until| *until <= now);
         let node = nodes[session.failures % nodes.len()];
         let gives_up_at = session.attempt_deadline(now, self.settings.operation_limit(), nodes.len());

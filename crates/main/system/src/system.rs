@@ -29,6 +29,9 @@ pub struct System {
     pub(crate) servers: BTreeSet<NodeName>,
     /// The servers that are not, or not certainly, members.
     pub(crate) changes: BTreeMap<NodeName, MemberChange>,
+    /// When each server has last joined, and when it was removed.
+    pub(crate) joined_at: BTreeMap<NodeName, Time>,
+    pub(crate) removed_at: BTreeMap<NodeName, Time>,
     pub(crate) client_links: ClientLinks,
     pub(crate) operations: PendingOperations,
     pub(crate) sessions: Sessions,
@@ -156,7 +159,12 @@ impl System {
     /// Adds a server, which need not have started yet. Returns whether it is new.
     pub fn add_server(&mut self, server: NodeName) -> bool {
         self.changes.retain(|other, change| *other != server || *change != MemberChange::Removed);
-        self.servers.insert(server)
+        let is_new = self.servers.insert(server);
+        if is_new {
+            self.joined_at.insert(server, self.cluster.now());
+            self.removed_at.remove(&server);
+        }
+        is_new
     }
 
     /// Starts the processes of nodes that are about to join, all at once.

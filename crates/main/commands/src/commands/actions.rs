@@ -13,7 +13,7 @@ use crate::commands::action_definitions::{ADD, REMOVE, UPGRADE};
 use crate::execution::{advance_or_idle, handle_node_exits};
 use crate::readiness::await_readiness;
 use crate::roles::{resolve_members, resolve_targets};
-use crate::state::{ActionTarget, Experiment, PendingAction};
+use crate::state::{ActionTarget, Experiment, Obstacle, PendingAction};
 
 /// How long an action is awaited, unless the script sets another limit or the system is slow.
 const ACTION_LIMIT: Span = Span::seconds(60);
@@ -104,7 +104,7 @@ pub fn await_actions(experiment: &mut Experiment, limit: Option<Span>) -> Result
         let attempt = action.definition.limit.unwrap_or_else(|| experiment.settings().operation_limit());
         let limit = limit.unwrap_or(ACTION_LIMIT.max(attempt.times(ATTEMPTS)));
         let deadline = experiment.cluster().now() + limit;
-        let starts_server = matches!(action.target, ActionTarget::Add(_) | ActionTarget::Upgrade(_));
+        let is_upgrade = matches!(action.target, ActionTarget::Upgrade(_));
         let count = experiment.actions().pending.len();
         while experiment.actions().pending.len() == count {
             if !advance_or_idle(experiment, deadline)? {
@@ -112,7 +112,7 @@ pub fn await_actions(experiment: &mut Experiment, limit: Option<Span>) -> Result
             }
         }
         handle_node_exits(experiment)?;
-        if starts_server {
+        if is_upgrade {
             await_readiness(experiment, Some(limit))?;
         }
     }
@@ -124,10 +124,14 @@ fn report_late_action(experiment: &mut Experiment, limit: Span) -> Result<(), Ru
     let action = &experiment.actions().pending[0];
     let text = describe(action, &format!("did not succeed within {limit}"));
     if experiment.has_active_fault() {
+        if experiment.current().is_none() {
+            // The script has ended, which has a report of its own.
+            return Ok(());
+        }
         let message = format!("{text}; a fault may explain that, so it is repeated while the script continues");
         return experiment.report_or_expect(Finding::new(Code::ActionPending, message));
     }
-    let finding = if action.definition.done.is_some() || action.last_failure.is_none() {
+    let finding = if action.definition.done.is_some() || !matches!(action.obstacle, Some(Obstacle::Command(_))) {
         Finding::new(Code::ActionFailed, text)
     } else {
         // Only a fault makes it likely that an attempt has taken effect, and failed all the same.
@@ -139,7 +143,10 @@ fn report_late_action(experiment: &mut Experiment, limit: Span) -> Result<(), Ru
 }
 
 fn describe(action: &PendingAction, state: &str) -> String {
-    let cause = action.last_failure.as_ref().map(|failure| format!(": {failure}")).unwrap_or_default();
+    let cause = match &action.obstacle {
+        Some(Obstacle::Command(text) | Obstacle::Server(text)) => format!(": {text}"),
+        None => String::new(),
+    };
     format!("`{}` {state}{cause}", action.origin.1)
 }
 

@@ -208,7 +208,7 @@ impl FaultRecord {
         match fault {
             DiskFault::Heal => self.close(disk, moment),
             DiskFault::Torn | DiskFault::Flip { .. } | DiskFault::Truncate { .. } | DiskFault::Wipe => {
-                self.add_instant(disk, moment)
+                self.add_instant(disk, moment);
             }
             DiskFault::Lie
             | DiskFault::Fail(_)

@@ -6,6 +6,8 @@
 //! 2. A command that has failed or was cut off may still take effect, even later. So nothing is concluded from that: the
 //!    command is repeated until it succeeds, or its output says that it has taken effect before.
 //! 3. Until then, a server that is being added or removed owes no service.
+//! 4. A new server may fail to start because it cannot reach the others, or they do not know of it yet. An operator would
+//!    start it again, and so does its restart policy, until it has joined.
 //!
 //! Deliberately missing: the wait for an action, which takes time. It is in `commands/actions.rs`.
 
@@ -17,7 +19,7 @@ use splitbrain_core::base::placeholders::fill_in_places;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::wording::RunWarning;
 use splitbrain_logs::last_output;
-use splitbrain_orchestrator::{CommandKind, NodeSpec, RunError, ServerProgram};
+use splitbrain_orchestrator::{CommandKind, NodeSpec, ProgramEnd, RunError, START_TIME, ServerProgram};
 use splitbrain_script::OutputPattern;
 use splitbrain_system::{CommandEnd, CommandSpec, CommandTicket, EndedCommand, MemberChange};
 
@@ -29,6 +31,9 @@ pub const MEMBER_PLACEHOLDER: &str = "{member}";
 /// The pause after a command has failed on every server. It doubles with each round, up to [`LONGEST_PAUSE`].
 const FIRST_PAUSE: Span = Span::milliseconds(250);
 const LONGEST_PAUSE: Span = Span::seconds(4);
+
+/// For how long a fault can explain that a new server gives up joining.
+const JOIN_TIME: Span = Span::seconds(60);
 
 /// An action as the system file declares it.
 #[derive(Debug, Default)]
@@ -73,6 +78,8 @@ pub struct Actions {
     pub declared: BTreeMap<String, Rc<ActionDefinition>>,
     /// The first one is in progress.
     pub pending: VecDeque<PendingAction>,
+    /// For each added server, when it has first started, or has last failed to.
+    new_servers: BTreeMap<NodeName, Time>,
 }
 
 /// An action that has been ordered, and has not ended.
@@ -83,11 +90,19 @@ pub struct PendingAction {
     pub origin: CommandName,
     /// Whether that line allows it to fail.
     pub may_fail: bool,
-    /// How its command has last failed.
-    pub last_failure: Option<String>,
+    /// Why it has not ended, if that is known.
+    pub obstacle: Option<Obstacle>,
     steps: VecDeque<Step>,
     wait: Wait,
     failures: usize,
+}
+
+/// Why an action has not ended, in words.
+pub enum Obstacle {
+    /// Its command has failed.
+    Command(String),
+    /// Its server has not started.
+    Server(String),
 }
 
 #[derive(Clone, Copy)]
@@ -95,6 +110,8 @@ enum Step {
     Note(NodeName, Option<MemberChange>),
     RunCommand,
     Start(NodeName),
+    /// Waits until a new server is ready, and has not exited for [`START_TIME`].
+    AwaitStart(NodeName),
     /// Shuts a server down, and starts its new program.
     Replace(NodeName),
 }
@@ -112,10 +129,12 @@ enum Wait {
 impl Experiment {
     /// Orders an action. It begins when time next passes, and earlier ones have ended.
     pub fn order_action(&mut self, definition: Rc<ActionDefinition>, target: ActionTarget) -> Result<(), RunError> {
-        use Step::{Note, Replace, RunCommand, Start};
+        use Step::{AwaitStart, Note, Replace, RunCommand, Start};
         let steps = match target {
-            ActionTarget::Add(server) if definition.starts_first => vec![Start(server), RunCommand, Note(server, None)],
-            ActionTarget::Add(server) => vec![RunCommand, Start(server), Note(server, None)],
+            ActionTarget::Add(server) if definition.starts_first => {
+                vec![Start(server), RunCommand, AwaitStart(server), Note(server, None)]
+            }
+            ActionTarget::Add(server) => vec![RunCommand, Start(server), AwaitStart(server), Note(server, None)],
             ActionTarget::Remove(server) => {
                 vec![Note(server, Some(MemberChange::Leaving)), RunCommand, Note(server, Some(MemberChange::Removed))]
             }
@@ -130,7 +149,7 @@ impl Experiment {
             target,
             origin: self.current().cloned().unwrap_or_default(),
             may_fail: self.is_optional() || self.expects_failure(),
-            last_failure: None,
+            obstacle: None,
             steps: steps.into(),
             wait: Wait::Until(self.cluster().now()),
             failures: 0,
@@ -192,6 +211,7 @@ impl Experiment {
             Step::Note(server, change) => self.note_member_change(server, change).map(|()| None),
             Step::RunCommand => self.run_action_command(action),
             Step::Start(server) => self.start_new_member(server, &action.definition).map(|()| None),
+            Step::AwaitStart(server) => Ok(self.await_start(server, action)),
             Step::Replace(server) => self.replace_program(server, action),
         }
     }
@@ -207,7 +227,7 @@ impl Experiment {
             if has_taken_effect(&action.definition, &ended) {
                 return Ok(None);
             }
-            action.last_failure = Some(self.describe_failed_attempt(server, &ended));
+            action.obstacle = Some(Obstacle::Command(self.describe_failed_attempt(server, &ended)));
             action.failures += 1;
             return Ok(Some(Wait::Until(now + pause_after(action.failures, servers.len()))));
         }
@@ -264,8 +284,44 @@ impl Experiment {
             self.warn(&RunWarning::JoinsPartition(server))?;
         }
         self.start_with(server, &program)?;
+        self.actions.new_servers.insert(server, self.system.cluster().now());
         self.update_workload_servers();
         Ok(())
+    }
+
+    fn await_start(&mut self, server: NodeName, action: &mut PendingAction) -> Option<Wait> {
+        let now = self.cluster().now();
+        let problem = if !self.cluster().runs_program(server) {
+            "does not run".to_owned()
+        } else if let Some(readiness) = self.cluster_mut().readiness(server) {
+            format!("is not ready, as {}", readiness.problem(""))
+        } else if now < self.cluster().started_at(server) + START_TIME {
+            "has only just started".to_owned()
+        } else {
+            return None;
+        };
+        let log = last_output(&self.cluster_mut().log_since_start(server).join("\n"));
+        action.obstacle = Some(Obstacle::Server(self.render(format_args!("{server} {problem}{log}"))));
+        Some(Wait::Until(now + FIRST_PAUSE))
+    }
+
+    /// Returns whether the exit of a server may only mean that it could not join, and notes that it then tries again.
+    pub fn excuse_failed_join(&mut self, server: NodeName, end: &ProgramEnd) -> bool {
+        let Some(&start) = self.actions.new_servers.get(&server) else { return false };
+        let now = self.cluster().now();
+        let has_served = self
+            .workloads
+            .running
+            .iter()
+            .flat_map(|run| &run.operations)
+            .any(|call| call.asked() == server && call.shows_state());
+        let has_met_fault = self.has_active_fault() || self.faults.last_change.is_some_and(|fault| fault > start);
+        let is_joining = self.system.change_of(server) == Some(MemberChange::Joining);
+        let is_excused = end.code != Some(0) && !has_served && (is_joining || has_met_fault && now < start + JOIN_TIME);
+        if is_excused {
+            self.actions.new_servers.insert(server, now);
+        }
+        is_excused
     }
 
     /// Stops a server as a service manager does, and then starts its new program. A dead server only starts.

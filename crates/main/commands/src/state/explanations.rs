@@ -224,12 +224,17 @@ impl Experiment {
         let replicas = self.system.replicas();
         let mut members = self.system.members();
         members.retain(|member| replicas.contains(member) || !self.system.joined_servers().contains(member));
+        let mut quorum = self.system.majority();
+        if let Some(begun) = record.and_then(|record| record.begun).filter(|_| self.system.settings().is_sampled()) {
+            members = self.system.replicas_at(begun.at);
+            quorum = members.len() / 2 + 1;
+        }
         let has_workload =
             self.workloads.caller.is_some() || self.system.evidence().is_some_and(|it| it.has_workload());
         Explainer {
             journal,
             members,
-            quorum: self.system.majority(),
+            quorum,
             now: self.system.cluster().now(),
             needed,
             follows_checker: false,

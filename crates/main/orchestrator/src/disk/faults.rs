@@ -89,7 +89,7 @@ impl NodeDisk {
                 replaced.slow_writes = self.faults.slow_writes.replace((by, new));
             }
             DiskFault::Slow { by } | DiskFault::SlowCalls { access: DiskAccess::Syncs, by } => {
-                replaced.slow = self.faults.slow.replace((by, new))
+                replaced.slow = self.faults.slow.replace((by, new));
             }
             DiskFault::Fail(access) => return Ok(self.fail(FailingCalls { access, files: None }, line)),
             DiskFault::Heal if !self.has_fault() => {

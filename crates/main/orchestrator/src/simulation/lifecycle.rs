@@ -1,6 +1,6 @@
 //! Starts and restarts nodes, and says what they run and whether they are ready. `deaths.rs` ends them.
 
-use splitbrain_core::base::{Incarnation, NodeName, SystemError};
+use splitbrain_core::base::{Incarnation, NodeName, SystemError, Time};
 use splitbrain_core::fault::LookupFault;
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::{Death, Event, Interest, Measure, NodeEvent};
@@ -128,6 +128,12 @@ impl SimulatedCluster {
     #[must_use]
     pub fn can_lose_power(&self, name: NodeName) -> bool {
         self.capabilities(name).node_protocol || self.has_program_disk(name)
+    }
+
+    /// Returns when a node has last started.
+    #[must_use]
+    pub fn started_at(&self, name: NodeName) -> Time {
+        self.nodes.get(name).map(|node| node.start.at).unwrap_or_default()
     }
 
     /// Returns the program of a node's last start, or `None` if the node was never started.

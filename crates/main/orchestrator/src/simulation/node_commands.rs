@@ -3,6 +3,8 @@
 use serde_json::Value as Json;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::{AnyInput, Payload};
+use splitbrain_core::store::Operation;
+use splitbrain_core::wire::Request;
 use splitbrain_core::wire::drive::{DriveRequest, DriveResponse};
 use splitbrain_core::wire::supervisor::{StatePart, SupervisorOrder};
 use splitbrain_protocols::node::StepInput;
@@ -57,7 +59,19 @@ impl SimulatedCluster {
         Ok(number)
     }
 
-    /// Takes the response to that question if it has arrived, and drops the responses to earlier ones.
+    /// Gives the driver of a supervised client an operation. Returns the number of this question.
+    ///
+    /// # Errors
+    /// If the run cannot continue.
+    pub fn ask_driver(&mut self, client: NodeName, operation: Operation) -> Result<u64, RunError> {
+        self.numbers.control += 1;
+        let number = self.numbers.control;
+        let body = serde_json::json!(Request::new(operation, 0, number)).to_string();
+        self.order(client, &SupervisorOrder::AskDriver { body })?;
+        Ok(number)
+    }
+
+    /// Takes the response to such a question if it has arrived, and drops the responses to earlier ones.
     pub fn take_inspection(&mut self, name: NodeName, number: u64) -> Option<Json> {
         let bodies = std::mem::take(&mut self.node(name).supervisor()?.inspections);
         let mut responses = bodies.iter().filter_map(|body| serde_json::from_str::<Json>(body).ok());

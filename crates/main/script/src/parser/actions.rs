@@ -2,13 +2,10 @@
 //! as in `compact s1`, for `perform compact s1`.
 
 use crate::command::CommandInfo;
-use crate::notation::{ACTION, DRIVER};
+use crate::notation::{ACTION, ADD, DRIVER, REMOVE, UPGRADE};
 use crate::parser::LineParser;
 use crate::table::FoundCommand;
 use crate::words::TypedCommand;
-
-/// The actions that are commands too. Only their declarations have a text in quotes.
-const STANDARD_ACTIONS: [&str; 3] = ["add", "remove", "upgrade"];
 
 /// The command that performs any other action.
 const PERFORM: &str = "perform";
@@ -17,7 +14,7 @@ impl<A> LineParser<A> {
     /// Returns the command that a line in a short form stands for. YAML has no such forms.
     pub(super) fn implied_command(&self, typed: &TypedCommand<'_>) -> Option<FoundCommand<A>> {
         let TypedCommand { line, name, .. } = typed;
-        let command = if STANDARD_ACTIONS.contains(&name.text) {
+        let command = if [ADD, REMOVE, UPGRADE].contains(&name.text) {
             line.text[name.range.end..].trim_start().starts_with('"').then_some(ACTION)?
         } else if self.known.actions.contains(name.text) && self.table.find(name.text).is_none() {
             PERFORM

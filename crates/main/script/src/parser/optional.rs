@@ -14,7 +14,7 @@ use crate::table::{Statement, Table};
 use crate::words::{Word, command_name};
 
 /// The command that states the opposite of [`MAY`].
-const MUST: &str = "must";
+pub(super) const MUST: &str = "must";
 
 impl<A> LineParser<A> {
     /// Parses the command that begins with the word `first`, which may be `may` or the name of a console.

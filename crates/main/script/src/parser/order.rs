@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use crate::command::{CommandInfo, Nested, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
 use crate::names::{KnownNames, NewNames};
+use crate::parser::optional::MUST;
 use crate::reference::SourceSpan;
 use crate::source_line::SourceLine;
 use crate::usage::MUST_FAIL;
@@ -250,6 +251,10 @@ impl OuterCommand {
         place: SourceSpan,
         diagnostics: &mut Diagnostics,
     ) {
+        // This prefix always runs its command.
+        if self.name == MUST && self.is_line_prefix {
+            return;
+        }
         for (node, _) in &new.joined {
             if known.nodes.iter().any(|name| name == node.name) {
                 continue;

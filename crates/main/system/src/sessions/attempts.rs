@@ -36,8 +36,8 @@ enum AttemptState {
     ResponseLost(Time, Json),
     ResponseArrived(Json),
     Typed,
-    /// This caller has given it to a driver.
-    AtDriver(NodeName),
+    /// A driver has got it as the question with this number.
+    AtDriver(u64),
     /// The request has not reached the node, for this reason.
     NotDelivered(&'static str),
 }
@@ -83,24 +83,11 @@ impl System {
         let number = self.sessions.requests;
         let incarnation = self.cluster.incarnation(node);
         let state = if session.uses_driver {
-            self.send_to_driver(node, number, &operation)?
+            AttemptState::AtDriver(self.cluster.ask_driver(node, operation.clone())?)
         } else {
             self.send_request(session.client(), node, number, &operation)?
         };
         Ok(Attempt { node, incarnation, number, operation, gives_up_at, state })
-    }
-
-    /// No fault comes between a client and its driver, just as none comes between a caller and a node.
-    fn send_to_driver(
-        &mut self,
-        client: NodeName,
-        number: u64,
-        operation: &Operation,
-    ) -> Result<AttemptState, RunError> {
-        let caller = self.sessions.driver_callers.entry(client);
-        let caller = *caller.or_insert_with(|| self.cluster.add_caller(&self.settings.clients));
-        self.cluster.call(caller, client, &serde_json::json!(Request::new(operation.clone(), 0, number)), None)?;
-        Ok(AttemptState::AtDriver(caller))
     }
 
     fn send_request(
@@ -146,10 +133,10 @@ impl System {
         let node = attempt.node;
         let now = self.cluster.now();
         let has_died = self.cluster.incarnation(node) != attempt.incarnation || !self.cluster.runs_program(node);
-        if let AttemptState::AtDriver(caller) = attempt.state {
-            for (_, body) in self.cluster.take_answers(caller) {
-                attempt.note(RelayNews::Response(client, body), now);
-            }
+        if let AttemptState::AtDriver(question) = attempt.state
+            && let Some(body) = self.cluster.take_inspection(node, question)
+        {
+            attempt.state = AttemptState::ResponseArrived(body);
         }
         match &attempt.state {
             AttemptState::NotDelivered(reason) => return Ok(Some(AttemptEnd::Refused((*reason).to_owned()))),

@@ -113,6 +113,11 @@ pub enum SupervisorOrder {
         /// The line.
         text: String,
     },
+    /// Gives the driver of a client a request. Its reply is reported like the response to [`Self::Inspect`].
+    AskDriver {
+        /// The request as JSON, with a `msg_id` that is greater than those of earlier orders.
+        body: String,
+    },
     /// Changes what happens to the lookups of the node.
     Lookups {
         /// The fault from now on.

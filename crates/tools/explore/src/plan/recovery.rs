@@ -142,7 +142,7 @@ impl Damage {
         }
         match action {
             ServerAction::Restart(_) | ServerAction::RestartWithoutWait(_) | ServerAction::Move(_) => {
-                self.note_restart(servers)
+                self.note_restart(servers);
             }
             ServerAction::Clock(node, fault) => self.note_clock(*node, *fault),
             _ => {}

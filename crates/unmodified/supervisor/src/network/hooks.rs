@@ -148,6 +148,7 @@ impl Supervisor {
             SupervisorOrder::Signal { number } => self.signal_program(Signal(number))?,
             SupervisorOrder::Input { text } => self.type_line(&text),
             SupervisorOrder::Lookups { fault } => self.network_mut().lookups.set_fault(fault),
+            SupervisorOrder::AskDriver { body } => self.ask_adapter_for_master(&body)?,
             SupervisorOrder::Inspect { number, part } => self.on_inspection(number, part)?,
         }
         Ok(())
@@ -161,7 +162,12 @@ impl Supervisor {
             return Ok(());
         }
         let body = serde_json::json!({"type": "inspect", "msg_id": number, "part": part});
-        match network.adapters.accept(MASTER, &network.node, &body.to_string()) {
+        self.ask_adapter_for_master(&body.to_string())
+    }
+
+    fn ask_adapter_for_master(&mut self, body: &str) -> io::Result<()> {
+        let network = self.network_mut();
+        match network.adapters.accept(MASTER, &network.node, body) {
             Some(request) => self.on_adapter_request(&request),
             None => Ok(()),
         }

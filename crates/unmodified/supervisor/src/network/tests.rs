@@ -25,6 +25,8 @@ fn with_network(access: Option<Access<AdapterCommands>>, test: impl FnOnce(&mut 
     let _guard = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     let directory = tempfile::tempdir().unwrap();
     let config = NetworkConfig {
+        driver: None,
+        lookups: splitbrain_core::fault::LookupFault::Heal,
         hostname: "s1".to_owned(),
         services: NamedServices::default(),
         address: Ipv4Addr::new(10, 0, 0, 1),

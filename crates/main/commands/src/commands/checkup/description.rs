@@ -72,6 +72,8 @@ impl Problem {
             Some(place) => line.map(|line| format!("{place}, {line}")),
             None => line,
         };
+        let has_driver = part.is_some_and(SystemPart::is_operation) && experiment.system().uses_driver(client);
+        let line = line.map(|line| if has_driver { format!("the line `driver`, and {line}") } else { line });
         let sent = match (template, &self.operation) {
             (Some(template), Some(operation)) => Some(operation.fill_in(&template, str::to_owned)),
             (None, Some(operation)) => Some(operation.to_string()),
