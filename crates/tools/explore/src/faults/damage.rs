@@ -50,13 +50,14 @@ fn episode_damage(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
         stage.await_write()?;
         stage.send_rounds(2)?;
     }
-    stage.heal_all()
+    stage.heal_all()?;
+    // Only the final reads ask for all old keys, and a later change of the leader may hide their loss.
+    if stage.time_left().is_none() && stage.rng.one_in(2) { Err(Halt::WindowOver) } else { Ok(()) }
 }
 
 fn damage_file(stage: &mut Stage<'_>, server: NodeName) -> Result<(), Halt> {
-    let is_plain = |character: char| character.is_ascii_graphic() && !"\"\\*${}".contains(character);
     let mut files = stage.run.cluster().data_files(server).map_err(|error| Halt::Run(error.into()))?;
-    files.retain(|(path, length)| *length > 0 && path.chars().all(is_plain));
+    files.retain(|(_, length)| *length > 0);
     if files.is_empty() {
         return Ok(());
     }
@@ -67,5 +68,7 @@ fn damage_file(stage: &mut Stage<'_>, server: NodeName) -> Result<(), Halt> {
     let range = if stage.rng.one_in(3) { TAIL_BYTES.min(*length) } else { *length };
     let offset = length - 1 - stage.rng.below(range);
     let fault = if stage.rng.one_in(3) { DiskFault::Truncate { length: offset } } else { DiskFault::Flip { offset } };
-    stage.inject(ServerAction::Damage(server, fault, path.as_str().into()))
+    // A script would take these characters for a parameter, or for the end of the text.
+    let is_special = |character: char| !character.is_ascii_graphic() || "\"\\${}".contains(character);
+    stage.inject(ServerAction::Damage(server, fault, path.replace(is_special, "*").into()))
 }

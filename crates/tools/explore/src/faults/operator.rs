@@ -6,6 +6,7 @@
 
 use std::sync::Arc;
 
+use splitbrain_commands::WorkloadRun;
 use splitbrain_core::base::{NodeKind, NodeName, Span};
 
 use crate::action::{Action, OperatorAction};
@@ -41,6 +42,13 @@ fn change_members(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     let new = NodeName::server(operations.last_number + added + 1);
     let mut removable = stage.shape.servers.clone();
     removable.retain(|server| !operations.named_servers.contains(server));
+    // A client may know only the first servers, so most of those stay.
+    let has_clients =
+        !stage.shape.client_hosts.is_empty() || stage.run.runner.workload().is_some_and(WorkloadRun::has_drivers);
+    let is_first = |server: &NodeName| server.number <= operations.last_number;
+    if has_clients && has_ordered(stage, |action| matches!(action, OperatorAction::Remove(it) if is_first(it))) {
+        removable.retain(|server| !is_first(server));
+    }
     let old = if removable.contains(&target) { Some(target) } else { stage.rng.any_of(&removable) };
 
     let has_usual_names = stage.shape.servers.iter().all(|server| server.kind == NodeKind::Server);
