@@ -12,13 +12,20 @@ use crate::plan::{Origin, Plan};
 
 /// Returns those of the selected kinds that have injected the faults of a plan, the milder ones first.
 pub fn kinds_in(plan: &Plan, selected: &FaultKinds, has_packets: bool) -> Vec<&'static FaultKind> {
+    let kinds = mildest_kinds_in(plan, has_packets);
+    let injecting: Vec<_> = kinds.into_iter().filter_map(|kind| selected.iter().find(|it| it.covers(kind))).collect();
+    selected.iter().filter(|kind| injecting.contains(kind)).collect()
+}
+
+/// Returns the mildest kind of each fault of a plan. A kind was tried only if it is among these: the kills that come
+/// with `damage` have damaged nothing.
+pub fn mildest_kinds_in(plan: &Plan, has_packets: bool) -> Vec<&'static FaultKind> {
     let faults = plan.lines.iter().filter(|line| line.origin == Origin::Fault);
     let mut kinds: Vec<_> = faults.filter_map(|line| kind_of(&line.action, has_packets)).collect();
     if plan.has_random_stalls() {
         kinds.push(&THREADS);
     }
-    let injecting: Vec<_> = kinds.into_iter().filter_map(|kind| selected.iter().find(|it| it.covers(kind))).collect();
-    selected.iter().filter(|kind| injecting.contains(kind)).collect()
+    kinds
 }
 
 /// Returns the mildest kind that has this action, unless it is no fault.

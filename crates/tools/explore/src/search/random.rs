@@ -14,7 +14,7 @@ use crate::episodes::calibration::Calibration;
 use crate::episodes::schedule::{EpisodeRun, calibrate};
 use crate::error::SearchError;
 use crate::faults::activity::ActivityObserver;
-use crate::faults::attribution::kinds_in;
+use crate::faults::attribution::{kinds_in, mildest_kinds_in};
 use crate::faults::kinds::{FaultKind, KINDS};
 use crate::nemesis::program::{KIND_CYCLE, ProgramSchedule};
 use crate::plan::Plan;
@@ -143,7 +143,9 @@ impl<'s> RandomFaults<'s> {
 
     /// Notes which kinds of faults a run has had.
     fn with_kinds(&self, mut outcome: ScheduleOutcome) -> ScheduleOutcome {
-        outcome.tally.kinds = self.kinds_in(&outcome.plan).iter().map(|kind| kind.name.to_owned()).collect();
+        let mut tried = mildest_kinds_in(&outcome.plan, self.schedule.cluster.has_packets);
+        tried.retain(|kind| self.schedule.kinds.contains(kind));
+        outcome.tally.kinds = tried.iter().map(|kind| kind.name.to_owned()).collect();
         if self.schedule.kinds.needs_disks() && outcome.support.has_idle_disks {
             outcome.gaps.push(Finding::new(Code::IdleDisks, NO_DISK_CALL).into());
         }
