@@ -68,6 +68,9 @@ fn an_action_that_fails_passes_no_run() {
     assert_ends(project.path(), &script("add s3"), 1, "exited with code 1");
     assert_ends(project.path(), &script("kill s2\nadd s3 within 1s"), 5, "may or may not have taken effect");
     assert_ends(project.path(), &script("kill s2\nmust add s3 within 1s"), 1, "`add s3 within 1s`");
+    assert_ends(project.path(), &script("disk s1 full\nadd s3 within 1s"), 5, "may or may not have taken effect");
+    assert_ends(project.path(), &script("action other \"false\"\nadd s3 wait=none\n! other within 1s"), 1, "`add s3");
+    assert_ends(project.path(), &script("upgrade \"true\"\nadd s3 within 1s\nupgrade s3"), 1, "s3 is no member");
     assert_ends(project.path(), &script("remove s1"), 2, "add `remove \"COMMAND\"`");
     assert_ends(project.path(), &script("action stop \"true\""), 2, "`stop` is a command");
 }
@@ -79,7 +82,27 @@ fn a_new_server_may_need_a_second_start_but_must_not_keep_exiting() {
     let script = |server: &str| format!("{SERVERS}add \"\" run=\"sh -c '{server}'\"\ncluster servers=1\nmust add s2\n");
     assert_ends(project.path(), &script("test -e /tmp/tried && exec sleep infinity; touch /tmp/tried; exit 1"), 0, "");
     assert_ends(project.path(), &script("exit 1"), 1, "s2");
-    assert_ends(project.path(), &(script("sleep 5; exit 1") + "wait 5s\n"), 1, "s2 exited unexpectedly");
+    assert_ends(
+        project.path(),
+        &(script("sleep 5; exit 1") + "action other \"true\"\nother\nwait 5s\n"),
+        1,
+        "s2 exited unexpectedly",
+    );
+}
+
+#[needs(ptrace)]
+#[test]
+fn an_upgraded_server_must_become_ready_and_stay_up() {
+    let project = Project::new();
+    let script = |next: &str, lines: &str| {
+        let first = "run \"sh -c 'echo up; exec sleep infinity'\" network=ip ready=up";
+        format!("{first}\nupgrade \"sh -c '{next}'\"\ncluster servers=2\n{lines}\n")
+    };
+    assert_ends(project.path(), &script("echo up; exec sleep infinity", "upgrade all"), 0, "");
+    assert_ends(project.path(), &script("echo up; sleep 1; exit 1", "upgrade s1"), 1, "s1 exited unexpectedly");
+    for lines in ["upgrade s1 wait=none\nwait 20s", "kill s1\nupgrade s1 wait=none\nwait 20s"] {
+        assert_ends(project.path(), &script("exec sleep infinity", lines), 1, "did not print `up`");
+    }
 }
 
 #[needs(ptrace)]
@@ -90,6 +113,7 @@ fn only_a_removed_server_may_exit() {
     };
     let project = Project::new();
     assert_ends(project.path(), &script("retire s1"), 0, "s1 has been removed, so it stays down");
+    assert_ends(project.path(), &script("remove \"false\"\n! remove s1 within 1s"), 1, "s1 exited unexpectedly");
     assert_ends(project.path(), &script("retire s2"), 1, "s1 exited unexpectedly");
 }
 
@@ -113,6 +137,7 @@ probe within 5s each=all
     let project = project();
     assert_ends(project.path(), &script(""), 1, "no write succeeded on s2");
     assert_ends(project.path(), &script("remove s2"), 0, "");
+    assert_ends(project.path(), &script("remove s2\nprobe of=s2"), 5, "`of` selects no server");
 }
 
 #[needs(ptrace)]

@@ -41,6 +41,8 @@ fn a_driver_that_hangs_or_exits_fails_the_run() {
     assert_ends(project.path(), &after("nothing", "verify progress"), 0, "");
     assert_ends(project.path(), &after("hang", "verify progress"), 1, "the driver of c1 did not respond");
     assert_ends(project.path(), &after("hang", "workload register\nprobe"), 1, "through the driver of c1");
+    let restarted = "kill c1\nworkload register\nrestart c1\nprobe";
+    assert_ends(project.path(), &after("refuse", restarted), 1, "through the driver of c1");
     assert_ends(project.path(), &after("exit", "! put c1 x 2"), 1, "the library has failed");
 }
 

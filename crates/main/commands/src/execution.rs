@@ -89,7 +89,7 @@ fn execute_command<T>(
         experiment.faults_mut().last_change = Some(experiment.cluster().now());
     }
     if is_fault && facts.joins.is_none() && facts.performs_action.is_none() && !only_heals(statement) {
-        experiment.faults_mut().has_had_fault = true;
+        experiment.faults_mut().last_injection = Some(experiment.cluster().now());
     }
     // Any other command than a wait or a check may make programs print.
     if !facts.may_precede_expected_exit && facts.snapshot_name.is_none() {

@@ -116,8 +116,8 @@ pub struct FaultHistory {
     pub is_in_period: bool,
     /// When a fault last began or ended.
     pub last_change: Option<Time>,
-    /// Whether there was a fault other than an action.
-    pub has_had_fault: bool,
+    /// When a fault other than an action was last injected.
+    pub last_injection: Option<Time>,
 }
 
 impl Experiment {

@@ -193,9 +193,9 @@ impl SystemCheck {
     /// Refuses an action that no line declares.
     fn check_action(&self, statement: &Statement) -> Option<Diagnostic> {
         let name = statement.action.facts().performs_action?;
-        if name == ADD && self.has_services {
-            let error = Diagnostic::new("`add` cannot be used with named services", statement.place);
-            return Some(error.label("their servers are fixed"));
+        if [ADD, UPGRADE].contains(&name) && self.has_services {
+            let error = Diagnostic::new(format!("`{name}` cannot be used with named services"), statement.place);
+            return Some(error.help("use `run` and `joinServer`; see `master help manual servers`"));
         }
         if self.actions.contains(name) {
             return None;

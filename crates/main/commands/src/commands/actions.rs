@@ -1,6 +1,6 @@
 //! The commands that perform actions, wait for them, and state that a server has left the cluster.
 
-use splitbrain_core::base::Span;
+use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 use splitbrain_script::{
@@ -51,18 +51,18 @@ impl<'c> Order<'c> {
         targets: impl IntoIterator<Item = ActionTarget>,
     ) -> Result<(), RunError> {
         for target in targets {
-            if let Some(finding) = obstacle(experiment, target) {
+            if let Some(finding) = refusal(experiment, target) {
                 experiment.note_failure();
                 experiment.report_or_expect(finding)?;
                 continue;
             }
             let definition = experiment.actions().declared[self.name].clone();
             experiment.order_action(definition, target)?;
-            if self.wait != Some(ActionWait::Nothing) && !await_actions(experiment, self.time)? {
-                break;
+            if self.wait != Some(ActionWait::Nothing) && !await_own_action(experiment, self.time)? {
+                return Ok(());
             }
         }
-        Ok(())
+        if self.wait == Some(ActionWait::Nothing) { Ok(()) } else { await_started_servers(experiment, self.time) }
     }
 
     fn argument_error(&self, place: SourceSpan) -> Option<Diagnostic> {
@@ -76,20 +76,22 @@ impl<'c> Order<'c> {
 }
 
 /// Returns why an action cannot be applied to its server.
-fn obstacle(experiment: &Experiment, target: ActionTarget) -> Option<Finding> {
+fn refusal(experiment: &Experiment, target: ActionTarget) -> Option<Finding> {
     let server = target.server()?;
     let system = experiment.system();
-    let is_leaving = experiment.actions().pending.iter().any(|it| it.target == ActionTarget::Remove(server));
-    let is_member = system.members().contains(&server);
+    let is_pending = |target| experiment.actions().pending.iter().any(|action| action.target == target);
+    let has_joined = system.joined_servers().contains(&server);
+    let is_member = has_joined || is_pending(ActionTarget::Add(server));
+    let staying = system.members().into_iter().filter(|member| !is_pending(ActionTarget::Remove(*member))).count();
     let (code, reason) = match target {
         ActionTarget::Add(_) if is_member => (Code::AlreadyAMember, "is a member already"),
         ActionTarget::Add(_) if system.cluster().runs_program(server) => {
             (Code::AlreadyAMember, "still runs; stop it, and wipe its disk, before it is added again")
         }
         ActionTarget::Add(_) => return None,
-        _ if !is_member || is_leaving => (Code::NotAMember, "has been removed"),
-        ActionTarget::Remove(_) if system.members().len() == 1 => (Code::NotAMember, "is the last member"),
-        _ if system.change_of(server).is_none() && !system.cluster().capabilities(server).network => {
+        _ if !is_member || is_pending(ActionTarget::Remove(server)) => (Code::NotAMember, "is no member"),
+        ActionTarget::Remove(_) if staying == 1 => (Code::NotAMember, "is the last member"),
+        _ if has_joined && !system.cluster().capabilities(server).network => {
             (Code::NotAMember, "does not use TCP or UDP")
         }
         _ => return None,
@@ -97,49 +99,97 @@ fn obstacle(experiment: &Experiment, target: ActionTarget) -> Option<Finding> {
     Some(Finding::new(code, experiment.render(format_args!("{server} {reason}"))))
 }
 
-/// Lets time pass until no action is pending, and the servers that they have started are ready. Returns whether that is
-/// so. Otherwise the actions stay pending if a fault explains it.
-pub fn await_actions(experiment: &mut Experiment, limit: Option<Span>) -> Result<bool, RunError> {
-    while let Some(action) = experiment.actions().pending.front() {
-        let attempt = action.definition.limit.unwrap_or_else(|| experiment.settings().operation_limit());
-        let limit = limit.unwrap_or(ACTION_LIMIT.max(attempt.times(ATTEMPTS)));
-        let deadline = experiment.cluster().now() + limit;
-        let is_upgrade = matches!(action.target, ActionTarget::Upgrade(_));
-        let count = experiment.actions().pending.len();
-        while experiment.actions().pending.len() == count {
-            if !advance_or_idle(experiment, deadline)? {
-                return report_late_action(experiment, limit).map(|()| false);
-            }
-        }
-        handle_node_exits(experiment)?;
-        if is_upgrade {
-            await_readiness(experiment, Some(limit))?;
-        }
-    }
-    Ok(true)
+/// How the wait for one action has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ActionEnd {
+    Succeeded,
+    Abandoned,
+    /// A fault may explain that it has not succeeded, so it is still repeated.
+    Pending,
 }
 
-fn report_late_action(experiment: &mut Experiment, limit: Span) -> Result<(), RunError> {
-    experiment.note_failure();
-    let action = &experiment.actions().pending[0];
-    let text = describe(action, &format!("did not succeed within {limit}"));
-    if experiment.has_active_fault() {
-        if experiment.current().is_none() {
-            // The script has ended, which has a report of its own.
+/// Waits for the action that the current line has just ordered, and returns whether it has succeeded. Earlier actions
+/// come first, with their own limits, and their failures are not those of this line.
+fn await_own_action(experiment: &mut Experiment, limit: Option<Span>) -> Result<bool, RunError> {
+    while experiment.actions().pending.len() > 1 {
+        if await_earlier_action(experiment)? == ActionEnd::Pending {
+            experiment.note_failure();
+            return Ok(false);
+        }
+    }
+    Ok(await_next_action(experiment, limit)? == ActionEnd::Succeeded)
+}
+
+fn await_earlier_action(experiment: &mut Experiment) -> Result<ActionEnd, RunError> {
+    let origin = experiment.actions().pending[0].origin.clone();
+    experiment.on_behalf_of(Some(origin), |experiment| await_next_action(experiment, None))
+}
+
+/// Lets time pass until no action is pending, or a fault keeps one from succeeding. A failure belongs to the line that
+/// has ordered the action.
+pub fn await_actions(experiment: &mut Experiment) -> Result<(), RunError> {
+    while !experiment.actions().pending.is_empty() {
+        if await_earlier_action(experiment)? == ActionEnd::Pending {
             return Ok(());
         }
-        let message = format!("{text}; a fault may explain that, so it is repeated while the script continues");
-        return experiment.report_or_expect(Finding::new(Code::ActionPending, message));
     }
-    let finding = if action.definition.done.is_some() || !matches!(action.obstacle, Some(Obstacle::Command(_))) {
-        Finding::new(Code::ActionFailed, text)
-    } else {
-        // Only a fault makes it likely that an attempt has taken effect, and failed all the same.
-        let code = if experiment.faults().has_had_fault { Code::ActionInDoubt } else { Code::ActionFailed };
-        Finding::new(code, format!("{text}; if that says that it has taken effect before, match it with `done=`"))
-    };
-    experiment.abandon_actions()?;
-    experiment.report_or_expect(finding)
+    await_started_servers(experiment, None)
+}
+
+/// Waits for the dead servers that upgrades have started, unless a fault may keep them from becoming ready.
+fn await_started_servers(experiment: &mut Experiment, limit: Option<Span>) -> Result<(), RunError> {
+    if experiment.actions().has_unawaited_start && !is_hindered(experiment) {
+        experiment.actions_mut().has_unawaited_start = false;
+        await_readiness(experiment, limit)?;
+    }
+    Ok(())
+}
+
+/// Lets time pass until the action in progress has ended, and reports it if that takes longer than `limit`.
+fn await_next_action(experiment: &mut Experiment, limit: Option<Span>) -> Result<ActionEnd, RunError> {
+    let Some(action) = experiment.actions().pending.front() else { return Ok(ActionEnd::Succeeded) };
+    let attempt = action.definition.limit.unwrap_or_else(|| experiment.settings().operation_limit());
+    let limit = limit.unwrap_or(ACTION_LIMIT.max(attempt.times(ATTEMPTS)));
+    let deadline = experiment.cluster().now() + limit;
+    let count = experiment.actions().pending.len();
+    while experiment.actions().pending.len() == count {
+        if !advance_or_idle(experiment, deadline)? {
+            return report_late_action(experiment, limit);
+        }
+    }
+    handle_node_exits(experiment)?;
+    Ok(ActionEnd::Succeeded)
+}
+
+/// Returns whether a fault is active under which a correct system may not complete an action.
+fn is_hindered(experiment: &Experiment) -> bool {
+    let cluster = experiment.cluster();
+    let has_faulty_disk = |server: &NodeName| cluster.has_disk_fault(*server) || cluster.has_corrupt_files(*server);
+    experiment.has_active_fault() || experiment.system().joined_servers().iter().any(has_faulty_disk)
+}
+
+fn report_late_action(experiment: &mut Experiment, limit: Span) -> Result<ActionEnd, RunError> {
+    experiment.note_failure();
+    let text = describe(&experiment.actions().pending[0], &format!("did not succeed within {limit}"));
+    if is_hindered(experiment) {
+        let message = format!("{text}; a fault may explain that, so it stays pending");
+        experiment.report_or_expect(Finding::new(Code::ActionPending, message))?;
+        return Ok(ActionEnd::Pending);
+    }
+    let action = experiment.abandon_action()?.expect("it was pending");
+    let may_have_effect = action.definition.done.is_none() && matches!(action.obstacle, Some(Obstacle::Command(_)));
+    // Only a fault makes it likely that an attempt has taken effect, and failed all the same.
+    let is_in_doubt = may_have_effect && experiment.faults().last_injection.is_some() && !action.is_meant_to_fail;
+    let advice =
+        if may_have_effect { "; if that says that it has taken effect before, match it with `done=`" } else { "" };
+    let finding = Finding::new(if is_in_doubt { Code::ActionInDoubt } else { Code::ActionFailed }, text + advice);
+    if !is_in_doubt && let ActionTarget::Add(server) | ActionTarget::Remove(server) = action.target {
+        experiment.note_member_change(server, None)?;
+    }
+    if experiment.expects_failure() || !action.is_meant_to_fail {
+        experiment.report_or_expect(finding)?;
+    }
+    Ok(ActionEnd::Abandoned)
 }
 
 fn describe(action: &PendingAction, state: &str) -> String {
@@ -152,10 +202,13 @@ fn describe(action: &PendingAction, state: &str) -> String {
 
 /// Waits for the pending actions, and gives up those that a fault keeps from succeeding.
 pub fn finish_actions(experiment: &mut Experiment) -> Result<(), RunError> {
-    await_actions(experiment, None)?;
-    for action in experiment.abandon_actions()?.iter().filter(|action| !action.may_fail) {
-        let message = describe(action, "may or may not have taken effect") + "; end all faults, so that it can succeed";
-        experiment.report(Finding::new(Code::ActionInDoubt, message).at(action.origin.0))?;
+    await_actions(experiment)?;
+    while let Some(action) = experiment.abandon_action()? {
+        if !action.is_optional && !action.is_meant_to_fail {
+            let message =
+                describe(&action, "may or may not have taken effect") + "; end all faults, so that it can succeed";
+            experiment.report(Finding::new(Code::ActionInDoubt, message).at(action.origin.0))?;
+        }
     }
     Ok(())
 }
@@ -340,7 +393,12 @@ impl Command for AwaitActions {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        await_actions(experiment, self.time).map(drop)
+        while !experiment.actions().pending.is_empty() {
+            if await_next_action(experiment, self.time)? == ActionEnd::Pending {
+                return Ok(());
+            }
+        }
+        await_started_servers(experiment, self.time)
     }
 }
 
@@ -362,7 +420,7 @@ impl Command for Retire {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         for server in resolve_targets(experiment, statement, &self.servers, |_, _| true)? {
-            if let Some(finding) = obstacle(experiment, ActionTarget::Remove(server)) {
+            if let Some(finding) = refusal(experiment, ActionTarget::Remove(server)) {
                 experiment.note_failure();
                 experiment.report_or_expect(finding)?;
             } else {

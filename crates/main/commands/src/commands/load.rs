@@ -67,6 +67,9 @@ impl Command for SetLoad {
 
     fn run(&self, experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
         let servers = resolve_addressed(experiment, statement, self.servers.as_deref())?;
+        // A search may have aimed its load at a server before that was removed.
+        let names_nodes = self.servers.iter().flatten().all(|target| target.fixed_node().is_some());
+        let servers = servers.filter(|servers| !servers.is_empty() || !names_nodes);
         if let Some(outcome) = obstacle(experiment, servers.as_deref()) {
             return experiment.report_outcome("load", outcome);
         }
@@ -88,19 +91,16 @@ impl Command for SetLoad {
     }
 }
 
-/// Returns the servers of the option `of`, without those that are being added or have been removed. If it has only such
-/// servers, it stands for all.
+/// Returns the servers of the option `of`, without those that have not been added yet, or have been removed.
 fn resolve_addressed(
     experiment: &mut Experiment,
     statement: &Statement,
     targets: Option<&[Target]>,
 ) -> Result<Option<Vec<NodeName>>, RunError> {
     let Some(targets) = targets else { return Ok(None) };
-    let named = resolve_members(experiment, statement, targets, |_, _| true)?;
-    let system = experiment.system();
-    let is_absent = |server: &NodeName| server.is_server() && !system.joined_servers().contains(server);
-    let present: Vec<_> = named.iter().copied().filter(|server| !is_absent(server)).collect();
-    Ok((named.is_empty() || !present.is_empty()).then_some(present))
+    let mut servers = resolve_members(experiment, statement, targets, |_, _| true)?;
+    servers.retain(|server| !server.is_server() || experiment.system().joined_servers().contains(server));
+    Ok(Some(servers))
 }
 
 /// Returns why no requests can be sent, unless a workload runs and has clients of the servers that `of` selects.
@@ -108,6 +108,11 @@ fn obstacle(experiment: &Experiment, servers: Option<&[NodeName]>) -> Option<Che
     let Some(addressed) = experiment.workloads().running.as_ref().map(|run| run.servers()) else {
         return Some(CommandFailure::NoRunningWorkload.into());
     };
+    if addressed.is_empty() {
+        return Some(CheckOutcome::no_evidence(
+            "all servers of the workload have been removed; start another workload",
+        ));
+    }
     let servers = servers?;
     if servers.is_empty() {
         return Some(CheckOutcome::no_evidence("`of` selects no server; name other servers"));

@@ -37,7 +37,6 @@ impl Command for Lookups {
                       so do names that a program has cached. The fault outlasts a restart, until `lookups NODES heal` \
                       or `heal`. It needs `network=ip`, and virtual time.",
             example: "lookups s1 slow 2s",
-            scripts: &["names/lookups-fail-and-are-slow"],
             ..CommandInfo::default()
         }
     }

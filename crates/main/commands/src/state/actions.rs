@@ -78,6 +78,8 @@ pub struct Actions {
     pub declared: BTreeMap<String, Rc<ActionDefinition>>,
     /// The first one is in progress.
     pub pending: VecDeque<PendingAction>,
+    /// Whether an upgrade has started a dead server, whose readiness nobody has awaited.
+    pub has_unawaited_start: bool,
     /// For each added server, when it has first started, or has last failed to.
     new_servers: BTreeMap<NodeName, Time>,
 }
@@ -88,8 +90,9 @@ pub struct PendingAction {
     pub target: ActionTarget,
     /// The line that has ordered it.
     pub origin: CommandName,
-    /// Whether that line allows it to fail.
-    pub may_fail: bool,
+    /// Whether that line begins with `may`, or with `!`.
+    pub is_optional: bool,
+    pub is_meant_to_fail: bool,
     /// Why it has not ended, if that is known.
     pub obstacle: Option<Obstacle>,
     steps: VecDeque<Step>,
@@ -110,7 +113,7 @@ enum Step {
     Note(NodeName, Option<MemberChange>),
     RunCommand,
     Start(NodeName),
-    /// Waits until a new server is ready, and has not exited for [`START_TIME`].
+    /// Waits until a server is ready, and has not exited for [`START_TIME`].
     AwaitStart(NodeName),
     /// Shuts a server down, and starts its new program.
     Replace(NodeName),
@@ -138,7 +141,7 @@ impl Experiment {
             ActionTarget::Remove(server) => {
                 vec![Note(server, Some(MemberChange::Leaving)), RunCommand, Note(server, Some(MemberChange::Removed))]
             }
-            ActionTarget::Upgrade(server) => vec![Replace(server)],
+            ActionTarget::Upgrade(server) => vec![Replace(server), AwaitStart(server)],
             ActionTarget::Server(_) | ActionTarget::Cluster => vec![RunCommand],
         };
         if let ActionTarget::Add(server) = target {
@@ -148,7 +151,8 @@ impl Experiment {
             definition,
             target,
             origin: self.current().cloned().unwrap_or_default(),
-            may_fail: self.is_optional() || self.expects_failure(),
+            is_optional: self.is_optional(),
+            is_meant_to_fail: self.expects_failure(),
             obstacle: None,
             steps: steps.into(),
             wait: Wait::Until(self.cluster().now()),
@@ -197,12 +201,13 @@ impl Experiment {
         Ok(())
     }
 
-    /// Gives up the pending actions, and returns them. Their servers stay in doubt.
-    pub fn abandon_actions(&mut self) -> Result<VecDeque<PendingAction>, RunError> {
-        if let Some(PendingAction { wait: Wait::Command(_, ticket), .. }) = self.actions.pending.front() {
-            self.system.abort_command(*ticket)?;
+    /// Gives up the action in progress, and returns it. Its server stays in doubt.
+    pub fn abandon_action(&mut self) -> Result<Option<PendingAction>, RunError> {
+        let action = self.actions.pending.pop_front();
+        if let Some(PendingAction { wait: Wait::Command(_, ticket), .. }) = action {
+            self.system.abort_command(ticket)?;
         }
-        Ok(std::mem::take(&mut self.actions.pending))
+        Ok(action)
     }
 
     /// Returns what the step waits for, or `None` if it has ended.
@@ -292,6 +297,10 @@ impl Experiment {
     fn await_start(&mut self, server: NodeName, action: &mut PendingAction) -> Option<Wait> {
         let now = self.cluster().now();
         let problem = if !self.cluster().runs_program(server) {
+            if action.target == ActionTarget::Upgrade(server) {
+                // It has the new program. Its end was ordered, or is a failure of its own.
+                return None;
+            }
             "does not run".to_owned()
         } else if let Some(readiness) = self.cluster_mut().readiness(server) {
             format!("is not ready, as {}", readiness.problem(""))
@@ -315,7 +324,7 @@ impl Experiment {
             .iter()
             .flat_map(|run| &run.operations)
             .any(|call| call.asked() == server && call.shows_state());
-        let has_met_fault = self.has_active_fault() || self.faults.last_change.is_some_and(|fault| fault > start);
+        let has_met_fault = self.has_active_fault() || self.faults.last_injection.is_some_and(|fault| fault >= start);
         let is_joining = self.system.change_of(server) == Some(MemberChange::Joining);
         let is_excused = end.code != Some(0) && !has_served && (is_joining || has_met_fault && now < start + JOIN_TIME);
         if is_excused {
@@ -325,11 +334,17 @@ impl Experiment {
     }
 
     /// Stops a server as a service manager does, and then starts its new program. A dead server only starts.
-    fn replace_program(&mut self, server: NodeName, action: &PendingAction) -> Result<Option<Wait>, RunError> {
+    fn replace_program(&mut self, server: NodeName, action: &mut PendingAction) -> Result<Option<Wait>, RunError> {
         let now = self.cluster().now();
         self.restarts.cancel(server);
         if !self.cluster().runs_program(server) {
-            let spec = self.cluster().spec_of(server).expect("the server has a network");
+            if !matches!(action.wait, Wait::Exit(..)) {
+                // Other servers may be down too, and this one may need them to become ready.
+                action.steps.truncate(1);
+                self.actions.has_unawaited_start = true;
+            }
+            // An `add` that was queued before this action may have failed.
+            let Some(spec) = self.cluster().spec_of(server) else { return Ok(None) };
             self.start_with(server, &changed_program(spec, &action.definition))?;
             return self.repeat_introduction(server).map(|()| None);
         }

@@ -117,7 +117,7 @@ impl WorkloadRun {
                 Some(EachServes::Responses) | None => false,
             };
             let serving = self.serving(first, is_read);
-            if serving.is_disjoint(&servers) && !self.has_drivers() {
+            if serving.is_disjoint(&servers) && (owing.is_empty() || !self.has_drivers()) {
                 missing.push(MissingService { is_read: Some(is_read), server: None });
             } else if each_must_serve {
                 for &server in owing.difference(&serving) {

@@ -464,6 +464,10 @@ impl WorkloadRun {
     /// Takes the answers that have arrived, and begins the requests that are due. Returns whether there was anything to
     /// do.
     pub fn act(&mut self, cluster: &mut SimulatedCluster) -> Result<bool, RunError> {
+        if self.has_drivers() {
+            let clients = self.clients.iter().map(|client| client.server);
+            self.optional_servers = clients.filter(|node| !cluster.is_alive(*node)).collect();
+        }
         let mut has_acted = false;
         for client in 0..self.clients.len() {
             let WorkloadClient { name, console, .. } = &mut self.clients[client];

@@ -55,7 +55,7 @@ impl Declaration {
             Self::MemberChange => {
                 (operations.can_add || operations.can_remove, "a system with `add` or `remove`, and only one `run`")
             }
-            Self::Upgrade => (operations.can_upgrade, "a system with an `upgrade` line"),
+            Self::Upgrade => (operations.can_upgrade, "a system with `upgrade`, and only one `run`"),
             Self::OtherAction => (!operations.actions.is_empty(), "a system with an `action` line"),
         };
         (!is_met).then_some(need)

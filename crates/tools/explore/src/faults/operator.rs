@@ -4,6 +4,7 @@
 //!
 //! Deliberately missing: disk errors during an action. An upgrade would restart a server that needs a reboot.
 
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 use splitbrain_commands::WorkloadRun;
@@ -18,7 +19,7 @@ use crate::faults::{network, power, processes, restarts};
 
 pub static FAULTS: &[Fault] = &[MEMBER_CHANGE, UPGRADE, OTHER_ACTION];
 
-/// With fewer members, none may be removed.
+/// With fewer members, none is removed before another has been added.
 const MIN_MEMBERS: usize = 3;
 
 const fn form(weight: u64, applies_to: fn(&ClusterShape) -> bool, inject: Injector) -> EpisodeForm {
@@ -54,20 +55,19 @@ fn change_members(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     let has_usual_names = stage.shape.servers.iter().all(|server| server.kind == NodeKind::Server);
     let addition = (operations.can_add && has_usual_names).then_some(OperatorAction::Add(new));
     let removal = old.filter(|_| operations.can_remove).map(OperatorAction::Remove);
-    let may_grow = members < operations.size + 2 && addition.is_some();
-    let may_shrink = members >= MIN_MEMBERS.max(operations.size) && removal.is_some();
-    let adds_first = may_grow && (!may_shrink || members <= operations.size && stage.rng.one_in(2));
-    let mut changes = match (adds_first, may_shrink) {
-        (true, _) if members + 1 >= MIN_MEMBERS && members >= operations.size => vec![addition, removal],
-        (true, _) => vec![addition],
-        (false, true) if members <= operations.size => vec![removal, addition],
-        (false, true) => vec![removal],
-        (false, false) => return Ok(()),
+    // The cluster returns to its first size, and otherwise one server replaces another.
+    let mut changes = match members.cmp(&operations.size) {
+        Ordering::Less => vec![addition],
+        Ordering::Greater => vec![removal],
+        Ordering::Equal if members < MIN_MEMBERS && addition.is_none() => Vec::new(),
+        Ordering::Equal if members < MIN_MEMBERS || stage.rng.one_in(2) => vec![addition, removal],
+        Ordering::Equal => vec![removal, addition],
     };
     if stage.rng.one_in(3) {
         changes.truncate(1);
     }
-    operate(stage, changes.into_iter().flatten().collect(), old.unwrap_or(target))
+    let changes: Vec<_> = changes.into_iter().flatten().collect();
+    if changes.is_empty() { Ok(()) } else { operate(stage, changes, old.unwrap_or(target)) }
 }
 
 /// One server, or each in turn, restarts with the next version.

@@ -17,11 +17,9 @@ pub(super) fn operations_of(plan: &Plan, size: usize) -> Operations {
     let specs: Vec<_> = statements().filter_map(|statement| statement.action.node_spec()).collect();
     let mut names: BTreeSet<_> = statements().filter_map(|it| it.action.facts().declares_action).collect();
     // The search cannot know in which state the script's own actions leave the cluster.
-    let has_own = |names: &[&str]| {
-        let mut all = plan.lines.iter().filter_map(PlanLine::statement).flat_map(Statement::and_nested);
-        all.any(|it| it.action.facts().performs_action.is_some_and(|name| names.contains(&name)))
-    };
-    let is_fixed = has_own(&[ADD, REMOVE, UPGRADE]);
+    let changes_servers = |statement: &Statement| [ADD, REMOVE, UPGRADE, "retire"].contains(&statement.command.name);
+    let is_fixed =
+        plan.lines.iter().filter_map(PlanLine::statement).flat_map(Statement::and_nested).any(changes_servers);
     let has_one_program = specs.len() == 1 && plan.services().all().is_empty() && !specs[0].is_dependency;
     let servers = plan.actions().flat_map(Action::joined_nodes).filter(|node| node.is_server());
     Operations {
@@ -29,7 +27,7 @@ pub(super) fn operations_of(plan: &Plan, size: usize) -> Operations {
         has_changing_addresses: specs.iter().any(|spec| spec.has_changing_addresses),
         can_add: names.remove(ADD) && has_one_program && !is_fixed,
         can_remove: names.remove(REMOVE) && has_one_program && !is_fixed,
-        can_upgrade: names.remove(UPGRADE) && !is_fixed,
+        can_upgrade: names.remove(UPGRADE) && has_one_program && !is_fixed,
         actions: names.into_iter().map(Into::into).collect(),
         named_servers: after.iter().filter_map(PlanLine::statement).flat_map(named_servers).collect(),
         size,

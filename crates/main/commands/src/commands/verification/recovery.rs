@@ -589,7 +589,7 @@ pub(super) fn recover_for_good(experiment: &mut Experiment) -> Result<bool, RunE
         clear_faults(experiment)?;
         experiment.cluster_mut().reset_pace();
     }
-    await_actions(experiment, None)?;
+    await_actions(experiment)?;
     Ok(had_obstacle)
 }
 
@@ -620,7 +620,7 @@ fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
         }
     }
     experiment.system_mut().sessions_mut().note_fault();
-    await_actions(experiment, None)?;
+    await_actions(experiment)?;
     await_readiness(experiment, None)?;
     await_consoles(experiment)?;
     type_start_lines(experiment)?;

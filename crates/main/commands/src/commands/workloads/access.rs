@@ -4,7 +4,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::gateway::Access;
 
 use crate::command::NodeNeeds;
-use crate::commands::workloads::consoles::{client_programs, running_drivers};
+use crate::commands::workloads::consoles::{client_programs, clients_with_drivers};
 use crate::state::{Experiment, WorkloadRun};
 use splitbrain_orchestrator::{NodeSpec, RequestKinds, SystemPart};
 
@@ -55,9 +55,9 @@ impl WorkloadRoute {
         Self { targets, request_kinds, servers, client_nodes, consoles: Vec::new(), has_adapters, has_cas }
     }
 
-    /// Returns the route to the drivers of the live clients, which then stand for the servers.
+    /// Returns the route to the drivers of the clients, which then stand for the servers.
     pub fn to_drivers(experiment: &Experiment) -> Self {
-        let servers = running_drivers(experiment);
+        let servers = clients_with_drivers(experiment);
         let has_cas =
             servers.iter().all(|client| experiment.cluster().spec_of(*client).is_some_and(|it| !it.lacks_cas));
         let request_kinds = RequestKinds::Nothing;

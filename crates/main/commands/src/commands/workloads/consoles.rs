@@ -18,7 +18,7 @@ pub(super) fn start_client_programs(
 ) -> Result<(), RunError> {
     let is_typed = |spec: &NodeSpec| spec.types_requests() && !spec.client.is_empty();
     let lacks_clients = if uses_drivers {
-        !experiment.cluster().node_names().into_iter().any(|node| experiment.system().uses_driver(node))
+        clients_with_drivers(experiment).is_empty()
     } else {
         experiment.settings().server_program.spec().is_some_and(is_typed) && client_programs(experiment).is_empty()
     };
@@ -39,10 +39,10 @@ pub(super) fn start_client_programs(
     type_start_lines(experiment)
 }
 
-/// Returns the live clients that have a driver.
-pub(super) fn running_drivers(experiment: &Experiment) -> Vec<NodeName> {
+/// Returns the clients that have a driver. A dead one may be restarted.
+pub(super) fn clients_with_drivers(experiment: &Experiment) -> Vec<NodeName> {
     let mut clients = experiment.cluster().node_names();
-    clients.retain(|node| experiment.system().uses_driver(*node) && experiment.cluster().is_alive(*node));
+    clients.retain(|node| experiment.system().uses_driver(*node));
     clients
 }
 

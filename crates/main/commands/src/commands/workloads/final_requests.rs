@@ -31,7 +31,7 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
     let recovery = if has_recovered { Span(0) } else { RECOVERY.max(catching_up) };
     let remaining = run.until - now;
     wait(experiment, remaining)?;
-    await_actions(experiment, None)?;
+    await_actions(experiment)?;
     await_answers(experiment)?;
     let messages_before = experiment.cluster().server_messages();
     make_final_requests(experiment, recovery)?;

@@ -9,8 +9,9 @@ const VERBS: &[(&[&str], &[&str])] = &[
     (&["set", "write"], &["put @", "put c1 @"]),
     (&["read"], &["get @", "get c1 @"]),
     (&["recover", "revive", "restartServer"], &["restart @"]),
-    (&["shutdown", "fail", "terminate", "remove", "removeServer"], &["kill @"]),
-    (&["add", "addServer", "join"], &["joinServer @"]),
+    (&["shutdown", "fail", "terminate"], &["kill @"]),
+    (&["removeServer"], &["remove @"]),
+    (&["addServer", "join"], &["joinServer @"]),
     (&["client", "addClient"], &["joinClient @", "joinClient @ s1"]),
     (&["freeze", "suspend", "hang"], &["pause @"]),
     (&["unfreeze", "unpause", "thaw", "wake"], &["resume @"]),
@@ -41,7 +42,7 @@ const VERBS: &[(&[&str], &[&str])] = &[
 /// Unknown commands, each with the beginning of a sentence and the example that ends it.
 const SUBSTITUTES: &[(&[&str], &str, &str)] = &[
     (
-        &["append", "incr", "increment", "decr", "add"],
+        &["append", "incr", "increment", "decr"],
         "clients have only `put`, `get` and `cas`; to change a value atomically, write",
         "cas c1 x 1 2",
     ),
