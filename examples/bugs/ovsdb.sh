@@ -2,7 +2,7 @@
 set -e
 database=$3/test.db
 others=$(seq -f 'tcp:10.0.0.%g:6643' 3 | grep -vF "tcp:$2:")
-case $2 in
+test -f "$database" || case $2 in
   10.0.0.1) ovsdb-tool create-cluster "$database" current/ovsdb.json "tcp:$2:6643" ;;
   *) ovsdb-tool join-cluster "$database" test "tcp:$2:6643" $others ;;
 esac
