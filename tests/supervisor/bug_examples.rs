@@ -90,6 +90,14 @@ fn jetstream_loses_acknowledged_messages() {
     assert_passes(&script("nats-7564.txt").replace("crash all", "kill all"));
 }
 
+#[needs("/usr/sbin/nats-server", ptrace)]
+#[test]
+#[ignore = "slow"]
+fn jetstream_loses_messages_after_one_flipped_bit() {
+    assert_fails("nats-7549.txt", &message("lost-writes", &[]));
+    assert_passes(&script("nats-7549.txt").replace("disk s1 flip", "# disk s1 flip"));
+}
+
 #[needs("/usr/sbin/slapd", ldapadd, ptrace)]
 #[test]
 #[ignore = "slow"]
@@ -112,6 +120,15 @@ fn postgres_loses_rows_if_it_retries_a_failed_sync() {
 fn pysyncobj_loses_writes_after_a_crash_and_after_a_restart() {
     assert_fails("pysyncobj-84.txt", &message("lost-writes", &[]));
     assert_fails("pysyncobj-201.txt", &message("lost-writes", &[]));
+}
+
+#[needs(etcd, "/usr/bin/python3 with etcd", ptrace)]
+#[test]
+#[ignore = "slow"]
+fn python_etcd_repeats_a_write_and_forgets_servers() {
+    assert_fails("python-etcd-retry.txt", "not linearizable");
+    assert_fails("python-etcd-138.txt", "put c1 x 3");
+    assert_passes(&script("python-etcd-138.txt").replace("restart s1,s2", "restart all"));
 }
 
 #[needs("/usr/bin/python3 >= 3.11", ptrace)]
