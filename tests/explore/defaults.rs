@@ -102,7 +102,8 @@ fn a_script_that_a_suite_has_saved_runs_with_its_system() {
 #[test]
 fn a_shutdown_after_a_disk_error_may_sync_and_take_some_seconds() {
     for (seconds, code) in [(1, 0), (7, 1)] {
-        let server = format!("cd $1; while echo line >> log; do sleep 0.2; done; sleep {seconds}; sync log; exit 1\n");
+        let server =
+            format!("cd $1; while printf %4096s >> log; do sleep 0.2; done; sleep {seconds}; sync log; exit 1\n");
         let script = "run \"sh server.sh {data}\" network=ip\ncluster servers=1\nwait 1s\n\
                       disk s1 full\nwait 500ms\ndisk s1 heal\nwait 10s\n";
         let project = Project::with_files(&[("server.sh", &server), ("s.txt", script)]);

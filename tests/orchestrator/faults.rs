@@ -99,7 +99,7 @@ fn every_fault_kind_has_a_script() {
         }
         let lines: Vec<_> = texts.iter().flat_map(|text| text.lines()).filter(|line| gives(command, line)).collect();
         // These need the supervisor, so `supervisor/` has their scripts.
-        for word in choices(command).into_iter().filter(|word| !["at", "fail", "sync"].contains(word)) {
+        for word in choices(command).into_iter().filter(|word| !["at", "fail", "sync", "truncate"].contains(word)) {
             let is_shown = lines.iter().any(|line| line.split([' ', '(', ')', ',']).any(|found| found == word));
             assert!(is_shown, "no script of `{}` gives `{word}`", command.name);
         }

@@ -13,7 +13,8 @@ use crate::support::project::{Project, quoted};
 const FRESH: &str = "cluster servers=5 clients=2 protocol=raft\n";
 /// s1 leads, and `old` stands for it.
 const ELECTED: &str = "cluster servers=3 clients=1 protocol=raft\nnominate s1\nput c1 a 1\nwait 1s\nlet old = leader\n";
-const SERVICE: &str = "run \"x\" network=ip gateway=redis port=1\ncluster service=db servers=3 clients=1\n\
+const SERVICE: &str = "run \"x\" network=ip gateway=redis port=1\nremove \"x\"\naction compact \"x {name}\"\n\
+                       cluster service=db servers=3 clients=1\n\
                        role \"x\" of=db\nlet old = leader\nworkload register\n";
 
 /// Lines for built-in servers, with `@` in a parameter that takes one server.
@@ -79,6 +80,10 @@ const WITH_LIST: &[&str] = &[
 const PARSED_ONLY: &[&str] = &[
     "restart @",
     "stop @",
+    "remove @",
+    "retire @",
+    "perform compact @",
+    "lookups @ fail",
     "reset @ s2",
     "intercept s2 @ \"x\" hang",
     "type @ \"x\"",
@@ -108,8 +113,8 @@ fn assert_cases(start: &str, cases: &[(&str, Verdict, &str)]) {
 
 #[test]
 fn the_lines_cover_each_command_that_takes_servers() {
-    // These take only clients, or a server that is new. The last two need processes, and have their own tests.
-    let exempt = ["joinServer", "leave", "put", "get", "cas", "drive", "healthcheck"];
+    // These take only clients, or a server that is new. The last three need processes, and have their own tests.
+    let exempt = ["joinServer", "add", "leave", "put", "get", "cas", "drive", "healthcheck", "upgrade"];
     let lines: Vec<_> = [WITH_ONE, WITH_LIST, PARSED_ONLY].concat().into_iter().flat_map(str::lines).collect();
     for command in TABLE.commands().filter(|command| !exempt.contains(&command.name)) {
         let takes_nodes = command.parameters.iter().any(|parameter| {

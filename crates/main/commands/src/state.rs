@@ -36,7 +36,7 @@ mod workload_servers;
 
 use std::collections::BTreeMap;
 
-pub use actions::{ActionDefinition, ActionTarget, Actions, MEMBER_PLACEHOLDER, Obstacle, PendingAction};
+pub use actions::{ActionDefinition, ActionQueue, ActionTarget, MEMBER_PLACEHOLDER, Obstacle, PendingAction};
 pub use console_checks::{ConsoleChecks, HeldExit};
 pub use explanations::Explanations;
 pub use findings::GapOutput;
@@ -85,9 +85,7 @@ pub struct Experiment {
     consoles: ConsoleChecks,
     faults: FaultHistory,
     intercepts: Intercepts,
-    restarts: PolicyRestarts,
-    actions: Actions,
-    health_checks: HealthChecks,
+    upkeep: Upkeep,
     program_choice: ProgramChoice,
     judge: Judge,
     explanations: Explanations,
@@ -96,6 +94,14 @@ pub struct Experiment {
     gap_output: GapOutput,
     hints: Hints,
     has_begun: bool,
+}
+
+/// What an operator or a container runtime does to servers while time passes.
+#[derive(Default)]
+struct Upkeep {
+    restarts: PolicyRestarts,
+    actions: ActionQueue,
+    health_checks: HealthChecks,
 }
 
 /// A `when` command whose condition has not been true yet.
@@ -268,27 +274,27 @@ impl Experiment {
     }
 
     pub fn restarts(&self) -> &PolicyRestarts {
-        &self.restarts
+        &self.upkeep.restarts
     }
 
     pub fn restarts_mut(&mut self) -> &mut PolicyRestarts {
-        &mut self.restarts
+        &mut self.upkeep.restarts
     }
 
-    pub fn actions(&self) -> &Actions {
-        &self.actions
+    pub fn actions(&self) -> &ActionQueue {
+        &self.upkeep.actions
     }
 
-    pub fn actions_mut(&mut self) -> &mut Actions {
-        &mut self.actions
+    pub fn actions_mut(&mut self) -> &mut ActionQueue {
+        &mut self.upkeep.actions
     }
 
     pub fn health_checks(&self) -> &HealthChecks {
-        &self.health_checks
+        &self.upkeep.health_checks
     }
 
     pub fn health_checks_mut(&mut self) -> &mut HealthChecks {
-        &mut self.health_checks
+        &mut self.upkeep.health_checks
     }
 
     pub fn program_choice(&self) -> &ProgramChoice {

@@ -14,6 +14,8 @@ use crate::words::{SPACES, Word, command_name};
 
 /// The prefix that lets a command have no effect.
 pub const MAY: &str = "may";
+/// The command that states the opposite of [`MAY`].
+pub(super) const MUST: &str = "must";
 
 /// The description of [`MAY`], for help, completion and the forms of its step in YAML.
 pub static MAY_INFO: LazyLock<CommandInfo> = LazyLock::new(|| CommandInfo {

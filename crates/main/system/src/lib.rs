@@ -19,6 +19,7 @@ mod client;
 mod system;
 
 mod client_links;
+mod member_change;
 mod members;
 mod replicas;
 mod settings;
@@ -42,7 +43,7 @@ pub use differences::{blocks, differing_blocks, differing_keys};
 pub use dump_facts::{Doubt, DumpFacts, DumpKind, STEADY_TIME};
 pub use evidence::{Evidence, RunNotes};
 pub use inspection::{Inspected, StoreEntries, describe_block, first_lines, group_equal, names, quoted};
-pub use members::MemberChange;
+pub use member_change::MemberChange;
 pub use node_commands::{
     CommandEnd, CommandSpec, CommandTicket, EndedCommand, NodeCommands, ROUND_PLACEHOLDER, StartedCommands,
     cached_test_gap,

@@ -7,18 +7,8 @@ use splitbrain_core::base::{NodeName, Time};
 use splitbrain_orchestrator::RunError;
 use splitbrain_protocols::Consistency;
 
+use crate::member_change::MemberChange;
 use crate::system::System;
-
-/// Why a server is not, or not certainly, a member.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum MemberChange {
-    /// It is being added. It may count toward a quorum already, although it has not started.
-    Joining,
-    /// It is being removed. It may exit at any time.
-    Leaving,
-    /// It has been removed. It may still run.
-    Removed,
-}
 
 impl System {
     /// Returns the servers that count toward a quorum. Fixed members that the script starts later count as down.

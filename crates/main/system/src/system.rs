@@ -14,7 +14,7 @@ use splitbrain_protocols::Consistency;
 use crate::client_links::ClientLinks;
 use crate::dump_facts::DumpFacts;
 use crate::evidence::Evidence;
-use crate::members::MemberChange;
+use crate::member_change::MemberChange;
 use crate::node_commands::{CommandSpec, CommandTicket, NodeCommands};
 use crate::operations::PendingOperations;
 use crate::sessions::Sessions;

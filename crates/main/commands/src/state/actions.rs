@@ -74,7 +74,7 @@ impl ActionTarget {
 
 /// The declared actions, and those that have not ended.
 #[derive(Default)]
-pub struct Actions {
+pub struct ActionQueue {
     pub declared: BTreeMap<String, Rc<ActionDefinition>>,
     /// The first one is in progress.
     pub pending: VecDeque<PendingAction>,
@@ -158,14 +158,14 @@ impl Experiment {
             wait: Wait::Until(self.cluster().now()),
             failures: 0,
         };
-        self.actions.pending.push_back(action);
+        self.upkeep.actions.pending.push_back(action);
         Ok(())
     }
 
     /// Notes a change of the members, which the running workload follows.
     pub fn note_member_change(&mut self, server: NodeName, change: Option<MemberChange>) -> Result<(), RunError> {
         if change == Some(MemberChange::Removed) {
-            self.restarts.cancel(server);
+            self.upkeep.restarts.cancel(server);
         }
         self.system.note_change(server, change)?;
         self.update_workload_servers();
@@ -175,7 +175,7 @@ impl Experiment {
     /// Returns when the action in progress must continue, if that is known.
     pub fn next_action_step(&self) -> Option<Time> {
         let now = self.cluster().now();
-        match self.actions.pending.front()?.wait {
+        match self.upkeep.actions.pending.front()?.wait {
             Wait::Until(time) => Some(time.max(now)),
             Wait::Command(_, ticket) => self.system.node_commands().has_ended(ticket).then_some(now),
             Wait::Exit(server, deadline) => Some(if self.cluster().runs_program(server) { deadline } else { now }),
@@ -188,7 +188,7 @@ impl Experiment {
         if self.next_action_step().is_none_or(|due| due > now) {
             return Ok(());
         }
-        let mut action = self.actions.pending.pop_front().expect("it is due");
+        let mut action = self.upkeep.actions.pending.pop_front().expect("it is due");
         let step = action.steps[0];
         let wait = self.on_behalf_of(Some(action.origin.clone()), |it| it.take_step(&mut action, step))?;
         if wait.is_none() {
@@ -196,14 +196,14 @@ impl Experiment {
         }
         action.wait = wait.unwrap_or(Wait::Until(now));
         if !action.steps.is_empty() {
-            self.actions.pending.push_front(action);
+            self.upkeep.actions.pending.push_front(action);
         }
         Ok(())
     }
 
     /// Gives up the action in progress, and returns it. Its server stays in doubt.
     pub fn abandon_action(&mut self) -> Result<Option<PendingAction>, RunError> {
-        let action = self.actions.pending.pop_front();
+        let action = self.upkeep.actions.pending.pop_front();
         if let Some(PendingAction { wait: Wait::Command(_, ticket), .. }) = action {
             self.system.abort_command(ticket)?;
         }
@@ -289,7 +289,7 @@ impl Experiment {
             self.warn(&RunWarning::JoinsPartition(server))?;
         }
         self.start_with(server, &program)?;
-        self.actions.new_servers.insert(server, self.system.cluster().now());
+        self.upkeep.actions.new_servers.insert(server, self.system.cluster().now());
         self.update_workload_servers();
         Ok(())
     }
@@ -316,7 +316,7 @@ impl Experiment {
 
     /// Returns whether the exit of a server may only mean that it could not join, and notes that it then tries again.
     pub fn excuse_failed_join(&mut self, server: NodeName, end: &ProgramEnd) -> bool {
-        let Some(&start) = self.actions.new_servers.get(&server) else { return false };
+        let Some(&start) = self.upkeep.actions.new_servers.get(&server) else { return false };
         let now = self.cluster().now();
         let has_served = self
             .workloads
@@ -328,7 +328,7 @@ impl Experiment {
         let is_joining = self.system.change_of(server) == Some(MemberChange::Joining);
         let is_excused = end.code != Some(0) && !has_served && (is_joining || has_met_fault && now < start + JOIN_TIME);
         if is_excused {
-            self.actions.new_servers.insert(server, now);
+            self.upkeep.actions.new_servers.insert(server, now);
         }
         is_excused
     }
@@ -336,12 +336,12 @@ impl Experiment {
     /// Stops a server as a service manager does, and then starts its new program. A dead server only starts.
     fn replace_program(&mut self, server: NodeName, action: &mut PendingAction) -> Result<Option<Wait>, RunError> {
         let now = self.cluster().now();
-        self.restarts.cancel(server);
+        self.upkeep.restarts.cancel(server);
         if !self.cluster().runs_program(server) {
             if !matches!(action.wait, Wait::Exit(..)) {
                 // Other servers may be down too, and this one may need them to become ready.
                 action.steps.truncate(1);
-                self.actions.has_unawaited_start = true;
+                self.upkeep.actions.has_unawaited_start = true;
             }
             // An `add` that was queued before this action may have failed.
             let Some(spec) = self.cluster().spec_of(server) else { return Ok(None) };

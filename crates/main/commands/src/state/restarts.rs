@@ -83,7 +83,7 @@ impl Experiment {
     pub fn schedule_restart(&mut self, server: NodeName, end: &ProgramEnd, is_faulty: bool) -> Result<(), RunError> {
         let now = self.system.cluster().now();
         let command = self.current().cloned();
-        let history = self.restarts.0.entry(server).or_default();
+        let history = self.upkeep.restarts.0.entry(server).or_default();
         if command.is_some() {
             history.command = command;
         }
@@ -119,7 +119,7 @@ impl Experiment {
     pub fn restart_due_servers(&mut self, is_faulty: bool) -> Result<(), RunError> {
         let now = self.system.cluster().now();
         let mut due = Vec::new();
-        for (&server, history) in &mut self.restarts.0 {
+        for (&server, history) in &mut self.upkeep.restarts.0 {
             let Some(pending) = history.pending.take_if(|pending| pending.earliest <= now) else { continue };
             // The script has killed or restarted it meanwhile.
             if self.system.cluster().incarnation(server) != pending.incarnation {

@@ -197,9 +197,7 @@ fn example_for(words: &[&str]) -> Option<(&'static str, &'static str)> {
             ("to wait for a condition, write a line such as", "expect leader count == 1 within 10s")
         }
         ["wait"] => ("`await NAME` waits for an `async` operation; to let time pass, write", "wait 1s"),
-        ["delete" | "del", ..] => {
-            ("keys cannot be deleted; overwrite the value, as in", "put c1 color none")
-        }
+        ["delete" | "del", ..] => ("keys cannot be deleted; overwrite the value, as in", "put c1 color none"),
         _ => return vocabulary::example_for(words),
     })
 }

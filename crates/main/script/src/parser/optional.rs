@@ -5,16 +5,13 @@ use std::sync::Arc;
 use crate::command::Phase;
 use crate::diagnostic::Diagnostic;
 use crate::directives::{INCLUDE, NAMES, REPEAT};
-use crate::may::{MAY, MAY_INFO};
+use crate::may::{MAY, MAY_INFO, MUST};
 use crate::parser::LineParser;
 use crate::parser::order::OuterCommand;
 use crate::reference::SourceSpan;
 use crate::source_line::SourceLine;
 use crate::table::{Statement, Table};
 use crate::words::{Word, command_name};
-
-/// The command that states the opposite of [`MAY`].
-pub(super) const MUST: &str = "must";
 
 impl<A> LineParser<A> {
     /// Parses the command that begins with the word `first`, which may be `may` or the name of a console.

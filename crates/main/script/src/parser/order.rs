@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::command::{CommandInfo, Nested, Phase};
 use crate::diagnostic::{Diagnostic, Diagnostics};
+use crate::may::MUST;
 use crate::names::{KnownNames, NewNames};
-use crate::parser::optional::MUST;
 use crate::reference::SourceSpan;
 use crate::source_line::SourceLine;
 use crate::usage::MUST_FAIL;
