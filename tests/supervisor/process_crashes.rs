@@ -12,7 +12,7 @@ worker() { sh -c "kill -$1 \$\$"; }
 init() { read line; echo '{"src":"n0","dest":"c0","body":{"type":"init_ok","in_reply_to":1}}'; }
 "#;
 const CONSOLE: &str = "while printf '> '; read -r line; do eval \"$line\"; done";
-const WRITE_UNTIL_FULL: &str = "while echo row >> $SPLITBRAIN_DATA/rows; do sleep 1; done";
+const WRITE_UNTIL_FULL: &str = "while printf %4096s >> $SPLITBRAIN_DATA/rows; do sleep 1; done";
 
 /// Runs `script` with a server that executes shell commands. Checks the exit code, and that a failure comes only once.
 #[track_caller]

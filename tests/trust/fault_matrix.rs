@@ -64,6 +64,9 @@ impl Outcome {
 #[test]
 fn every_fault_command_and_each_of_its_forms_has_a_case() {
     const NO_FAULTS: [&str; 2] = ["nominate", "when"];
+    // These need calls, declarations or a name server. Their tests are in `explore/applications.rs`,
+    // `supervisor/actions.rs` and `supervisor/lookups.rs`.
+    const TESTED_APART: [&str; 7] = ["intercept", "add", "remove", "retire", "upgrade", "perform", "lookups"];
     let of_nodes = nodes::CASES.iter().flat_map(|case| [case.fault, case.script]);
     let scripts = links::CASES.iter().map(|(script, _)| *script).chain(of_nodes);
     let lines: Vec<Vec<_>> =
@@ -72,8 +75,7 @@ fn every_fault_command_and_each_of_its_forms_has_a_case() {
     for command in TABLE.commands() {
         if ![Topic::Servers, Topic::Network, Topic::Messages].contains(&command.topic)
             || NO_FAULTS.contains(&command.name)
-// Its faults need calls, so `explore/applications.rs` has their table.
-|| command.name == "intercept"
+            || TESTED_APART.contains(&command.name)
         {
             continue;
         }

@@ -52,7 +52,7 @@ const fn case(fault: &'static str, script: &'static str, cells: [Cell; 6]) -> Ca
 pub const CASES: &[Case] = &[
     case("killServer $n", "+store; $fault; $silent; restart $n; +intact", ALL),
     case("stop $n", "+store; $fault; $silent; restart $n; +intact", HOSTS),
-    case("pause $n", "$fault; $silent; resume $n; +store", SERVERS),
+    case("pause $n", "$fault; $silent; resume $n; +store", ALL),
     case("crash $n", "+store; $fault; $silent; joinServer $n; +intact", DISKS),
     case("crash $n after 1 output", "$fault; -store; restart $n; -exists", MACHINES),
     case("crash $n when sends write_ok to * before", "$fault; crash $n off; +store; $fault; -store", MACHINES),
@@ -64,7 +64,8 @@ pub const CASES: &[Case] = &[
     case("disk $n torn", "disk $n lie; $fault; +store; +store; crash $n; restart $n; +exists", DISKS),
     case("disk $n heal", "disk $n lie; +store; $fault; +store; crash $n; restart $n; +intact", DISKS),
     case("disk $n flip 600 in \"log\"", "+store; +store; +store; kill $n; $fault; restart $n; -intact", DISKS),
-    case("disk $n full", "+store; $fault; -store", DISKS),
+    case("disk $n truncate 10 in \"log\"", "+store; kill $n; $fault; restart $n; -intact", SUPERVISED_DISKS),
+    case("disk $n full", "$fault; -store", DISKS),
     case("disk $n slow 600ms", "$fault; +slow", DISKS),
     case("disk $n fail writes", "+store; $fault; -store", SUPERVISED_DISKS),
     case("disk $n fail syncs", "+store; $fault; -store", SUPERVISED_DISKS),

@@ -181,7 +181,8 @@ fn the_table_has_every_command_that_needs_a_part() {
     let covered: BTreeSet<_> =
         rows.statements.iter().flat_map(|it| it.and_nested()).map(|it| it.command.name).collect();
     let mut examined = 0;
-    for command in TABLE.commands() {
+    // `lookups` needs a network, and no part of a store.
+    for command in TABLE.commands().filter(|command| command.name != "lookups") {
         let Some(example) = parse(format!("{BEGINNING}{}\n", command.example)) else { continue };
         let action = &example.statements[1].action;
         if action.facts().system_need != SystemNeed::Nothing || action.operation().is_some() {

@@ -9,6 +9,8 @@ use crate::words::TypedCommand;
 
 /// The command that performs any other action.
 const PERFORM: &str = "perform";
+/// The command that sends operations to the drivers, or to the servers.
+const ROUTE: &str = "route";
 
 impl<A> LineParser<A> {
     /// Returns the command that a line in a short form stands for. YAML has no such forms.
@@ -30,6 +32,8 @@ impl<A> LineParser<A> {
         match (command.name, arguments) {
             (ACTION, [Some(name), ..]) => _ = self.known.actions.insert(name.clone()),
             (DRIVER, _) => self.known.has_driver = true,
+            // If the system has no driver, only this line is an error, so a scenario is skipped.
+            (ROUTE, [Some(route)]) if route == "drivers" => self.known.has_driver = true,
             _ => return,
         }
         self.has_defined = true;
