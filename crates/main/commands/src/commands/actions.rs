@@ -243,7 +243,7 @@ impl Command for Add {
         CommandInfo {
             name: ADD,
             phase: Phase::TakesTime,
-            summary: "Add a new server to the cluster, as the line `add \"COMMAND\"` of the system declares it.",
+            summary: "Add a new server, as the system's line `add` declares it.",
             details: "Quorums, roles, workloads and checks then include the server. The command waits up to TIME (60s \
                       by default) until the action has succeeded, and then until the server is ready. If the action \
                       does not succeed, the run fails. But while a fault is active, the script continues, and the \
@@ -281,7 +281,7 @@ impl Command for Remove {
         CommandInfo {
             name: REMOVE,
             phase: Phase::TakesTime,
-            summary: "Remove servers from the cluster, as the line `remove \"COMMAND\"` of the system declares it.",
+            summary: "Remove servers, as the system's line `remove` declares it.",
             details: "Quorums, roles, workloads and checks then leave the server out, and its clients turn to another \
                       one. It may exit or keep running, and is not restarted. The command waits as `add` does.",
             example: "remove s3",
@@ -313,7 +313,7 @@ impl Command for Upgrade {
         CommandInfo {
             name: UPGRADE,
             phase: Phase::TakesTime,
-            summary: "Restart servers one by one, with the command line of the system's line `upgrade \"COMMAND\"`.",
+            summary: "Restart servers one by one, with the system's line `upgrade`.",
             details: "Each server gets SIGTERM, and SIGKILL after 10s. It keeps its disk, and runs the new program \
                       after later restarts too. A dead server is only started. The command waits as `add` does.",
             example: "upgrade s1",
@@ -345,7 +345,7 @@ impl Command for Perform {
         CommandInfo {
             name: "perform",
             phase: Phase::TakesTime,
-            summary: "Perform the action that the line `action NAME \"COMMAND\"` of the system declares.",
+            summary: "Perform an action that the system declares with `action`.",
             details: "COMMAND runs on each of SERVERS in turn. Without SERVERS it runs once, on any server on which it \
                       succeeds. In a line script the word `perform` can be left out, as in `compact leader`. The \
                       command waits as `add` does.",
@@ -411,7 +411,7 @@ impl Command for Retire {
     fn info() -> CommandInfo {
         CommandInfo {
             name: "retire",
-            summary: "State that servers are no longer members, after the script has removed them with `exec`.",
+            summary: "State that servers are no longer members, after an `exec`.",
             details: "The command runs nothing. Its effect on quorums, roles, workloads and checks is that of `remove`.",
             example: "retire s3",
             ..CommandInfo::default()

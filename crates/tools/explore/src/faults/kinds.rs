@@ -409,7 +409,10 @@ mod tests {
 
     #[test]
     fn leaving_out_a_kind_leaves_out_those_that_imply_it() {
-        assert_eq!(kinds("all").without(&PROCESSES).to_string(), "network,resets,packets,clocks");
+        assert_eq!(
+            kinds("all").without(&PROCESSES).to_string(),
+            "network,resets,packets,clocks,names,actions,upgrades,members"
+        );
         assert_eq!(kinds("network,power,syncs,disks").without(&SYNCS).to_string(), "network,power");
     }
 
