@@ -42,6 +42,8 @@ const HOSTS: [Cell; 6] = [Exits(2), Exits(2), Works, Works, Exits(2), Works];
 const CLOCKS: [Cell; 6] = [Works, Works, Works, Works, Warns, Warns];
 const DISKS: [Cell; 6] = [Works, Works, Works, Exits(2), Exits(1), Exits(1)];
 const SUPERVISED_DISKS: [Cell; 6] = [Exits(1), Works, Works, Exits(2), Exits(1), Exits(1)];
+/// The fault alone meets a running server.
+const DEAD_DISKS: [Cell; 6] = [Warns, Works, Works, Exits(2), Warns, Warns];
 const MACHINES: [Cell; 6] = [Works, Exits(1), Exits(1), Exits(2), Exits(1), Exits(1)];
 const THREADS: [Cell; 6] = [Exits(2), Works, Works, Works, Exits(4), Exits(4)];
 
@@ -64,7 +66,7 @@ pub const CASES: &[Case] = &[
     case("disk $n torn", "disk $n lie; $fault; +store; +store; crash $n; restart $n; +exists", DISKS),
     case("disk $n heal", "disk $n lie; +store; $fault; +store; crash $n; restart $n; +intact", DISKS),
     case("disk $n flip 600 in \"log\"", "+store; +store; +store; kill $n; $fault; restart $n; -intact", DISKS),
-    case("disk $n truncate 10 in \"log\"", "+store; kill $n; $fault; restart $n; -intact", SUPERVISED_DISKS),
+    case("disk $n truncate 10 in \"log\"", "+store; kill $n; $fault; restart $n; -intact", DEAD_DISKS),
     case("disk $n full", "$fault; -store", DISKS),
     case("disk $n slow 600ms", "$fault; +slow", DISKS),
     case("disk $n fail writes", "+store; $fault; -store", SUPERVISED_DISKS),
