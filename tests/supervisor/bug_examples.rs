@@ -94,7 +94,12 @@ fn jetstream_loses_acknowledged_messages() {
 #[test]
 #[ignore = "slow"]
 fn jetstream_loses_messages_after_one_flipped_bit() {
-    assert_fails("nats-7549.txt", &message("lost-writes", &[]));
+    // The damaged replica has to win the election.
+    let loses_writes = |seed: u32| {
+        let output = run(&gallery(), &["--time", "virtual", "--seed", &seed.to_string()], &script("nats-7549.txt"));
+        golden(&output).contains(&message("lost-writes", &[]))
+    };
+    assert!((1..=12).any(loses_writes));
     assert_passes(&script("nats-7549.txt").replace("disk s1 flip", "# disk s1 flip"));
 }
 

@@ -179,14 +179,15 @@ def attempt_all():
         "aio-read": lambda fd: aio(fd, AIO_READ),
         "copy": lambda fd: os.sendfile(source(), fd, 0, 1),
         "overwrite": lambda fd: os.pwrite(fd, b"new", 0),
-        "append": lambda fd: os.write(reopened(fd, os.O_APPEND), b"new"),
+        # A full disk still stores what fits into the last page.
+        "append": lambda fd: [os.write(reopened(fd, os.O_APPEND), bytes(4096)) for _ in range(2)],
         "fsync": os.fsync,
         "fsync-again": os.fsync,
         "fsync-of-earlier-fd": lambda fd: os.fsync(earlier),
         "o-sync": lambda fd: os.write(reopened(fd, os.O_SYNC), b"new"),
         "aio-write": lambda fd: aio(fd, AIO_WRITE),
         "aio-fsync": lambda fd: aio(fd, AIO_SYNC),
-        "fallocate": lambda fd: check(libc.fallocate(fd, 0, long(0), long(os.fstat(fd).st_size + 1))),
+        "fallocate": lambda fd: check(libc.fallocate(fd, 0, long(0), long(os.fstat(fd).st_size + 4096))),
         "mkdir": lambda fd: (os.mkdir("new"), os.rmdir("new")),
         "elsewhere": lambda fd: os.fsync(source()),
     }
