@@ -12,7 +12,9 @@ use splitbrain_commands::{FaultMark, Statement};
 use splitbrain_core::base::Span;
 use splitbrain_script::{Nested, Phase};
 
-use crate::action::{Action, SelectedNodes, total_wait};
+#[cfg(feature = "processes")]
+use crate::action::SelectedNodes;
+use crate::action::{Action, total_wait};
 use crate::error::SearchSetupError;
 use crate::plan::{Origin, Plan, PlanLine, is_check, is_exec};
 
