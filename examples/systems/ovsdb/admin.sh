@@ -1,5 +1,5 @@
 # Changes the members, and succeeds only once that is committed. Usage: admin.sh await|kick ADDRESS
-# A new server asks to join by itself, so `await` only checks.
+# A new server asks to join automatically, so `await` only checks.
 set -e
 server=tcp:$2:6643
 

@@ -133,7 +133,7 @@ impl DeclareAction {
         if self.timeout.is_some_and(|timeout| timeout.0 == 0) {
             return Some(Diagnostic::new("`timeout` must not be 0", place).help("remove it, or give a longer time"));
         }
-        // A server may join by itself.
+        // A server may join automatically.
         let may_be_empty = name == ADD || self.image.is_some();
         let error = Diagnostic::new(format!("the command of `{name}` is empty"), place);
         (self.command.is_empty() && !may_be_empty).then(|| error.label("expected a program and its arguments"))

@@ -225,7 +225,9 @@ impl Experiment {
         let mut members = self.system.members();
         members.retain(|member| replicas.contains(member) || !self.system.joined_servers().contains(member));
         let mut quorum = self.system.majority();
-        if let Some(begun) = record.and_then(|record| record.begun).filter(|_| self.system.settings().is_sampled()) {
+        if self.system.settings().is_sampled()
+            && let Some(begun) = record.and_then(|record| record.begun)
+        {
             members = self.system.replicas_at(begun.at);
             quorum = members.len() / 2 + 1;
         }

@@ -56,7 +56,10 @@ impl Processes {
             project_directory: self.prepare_project(name, program, files.as_ref())?,
             working_directory: None,
             access: None,
-            driver: program.driver.as_ref().filter(|_| !name.is_server()).map(|it| it.iter().map(fill_in).collect()),
+            driver: match &program.driver {
+                Some(words) if !name.is_server() => Some(words.iter().map(fill_in).collect()),
+                _ => None,
+            },
             lookups: launcher.beginning.lookups,
         };
         let signs = ReadinessSigns::of(program, name)?;

@@ -16,6 +16,9 @@ impl<A> LineParser<A> {
     /// Returns the command that a line in a short form stands for. YAML has no such forms.
     pub(super) fn implied_command(&self, typed: &TypedCommand<'_>) -> Option<FoundCommand<A>> {
         let TypedCommand { line, name, .. } = typed;
+        if line.is_mapped() {
+            return None;
+        }
         let command = if [ADD, REMOVE, UPGRADE].contains(&name.text) {
             line.text[name.range.end..].trim_start().starts_with('"').then_some(ACTION)?
         } else if self.known.actions.contains(name.text) && self.table.find(name.text).is_none() {
@@ -23,7 +26,7 @@ impl<A> LineParser<A> {
         } else {
             return None;
         };
-        let found = self.table.entry(command, name.range.end).filter(|_| !line.is_mapped())?;
+        let found = self.table.entry(command, name.range.end)?;
         Some(FoundCommand { is_implied: true, ..found })
     }
 

@@ -115,7 +115,9 @@ impl<A> StepWriter<'_, A> {
     fn header(&mut self, key: &Text, value: &Node) {
         match &value.content {
             Content::List(nodes) if REPEATED_IN_HEADER.contains(&key.text.as_str()) => {
-                nodes.iter().for_each(|node| self.step(key, Some(node)));
+                for node in nodes {
+                    self.step(key, Some(node));
+                }
             }
             _ => self.step(key, Some(value)),
         }

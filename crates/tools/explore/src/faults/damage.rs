@@ -44,7 +44,9 @@ fn episode_damage(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
         damage_file(stage, target)?;
     }
     let last = stage.rng.any_of(&Vec::from_iter(others.into_iter().filter(|other| Some(*other) != absent)));
-    if let Some(last) = last.filter(|_| stage.rng.one_in(2)) {
+    if let Some(last) = last
+        && stage.rng.one_in(2)
+    {
         stage.kill(&[last])?;
         stage.restart(stage.others(last))?;
         stage.await_write()?;

@@ -54,7 +54,7 @@ fn change_members(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
 
     let has_usual_names = stage.shape.servers.iter().all(|server| server.kind == NodeKind::Server);
     let addition = (operations.can_add && has_usual_names).then_some(OperatorAction::Add(new));
-    let removal = old.filter(|_| operations.can_remove).map(OperatorAction::Remove);
+    let removal = if operations.can_remove { old.map(OperatorAction::Remove) } else { None };
     // The cluster returns to its first size, and otherwise one server replaces another.
     let mut changes = match members.cmp(&operations.size) {
         Ordering::Less => vec![addition],
