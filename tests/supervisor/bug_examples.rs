@@ -1,7 +1,8 @@
 //! Runs the scripts in `examples/bugs` with Debian's packages. A script fails with its symptom if Debian's release has
 //! the bug, and passes if that release has the fix or the script is changed to a safe setting.
 //!
-//! The scripts that use `calls/` are not run, because they need releases from PyPI.
+//! The scripts that use `calls/` are not run, because they need releases from PyPI. Nor is `ovsdb-pre-vote`, which needs
+//! the libraries of a later Debian. Consul comes from conda-forge.
 //!
 //! `needs` cannot declare python3-plyvel, python3-pysyncobj and python3-redis, which have no executable.
 
@@ -43,6 +44,22 @@ fn the_page_links_every_script() {
             assert!(!name.ends_with(".txt") || page.contains(&format!("]({directory}{name})")), "{directory}{name}");
         }
     }
+}
+
+#[needs(consul, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn consul_loses_its_quorum_over_a_new_address() {
+    assert_fails("consul-new-address.txt", "put c1 x 2");
+    assert_passes(&script("consul-new-address.txt").replace(" address=new", ""));
+}
+
+#[needs(etcd, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_new_etcd_member_waits_for_a_dead_host() {
+    assert_fails("etcd-join-timeout.txt", "unhealthy cluster");
+    assert_passes(&script("etcd-join-timeout.txt").replace("wait 8ms", "wait 1s"));
 }
 
 #[needs(etcd, curl, ptrace)]
@@ -109,6 +126,14 @@ fn jetstream_loses_messages_after_one_flipped_bit() {
 fn openldap_does_not_replicate_a_write_after_a_kill() {
     assert_fails("openldap-context-csn.txt", "found the output \"a\"");
     assert_passes(&script("openldap-context-csn.txt").replace("kill s1", "stop s1"));
+}
+
+#[needs("/usr/sbin/ovsdb-server", ptrace)]
+#[test]
+#[ignore = "slow"]
+fn an_ovsdb_server_relies_on_an_uncommitted_join() {
+    assert_fails("ovsdb-join.txt", "Status: disconnected from the cluster");
+    assert_passes(&script("ovsdb-join.txt").replace("cut s1 s2,s3", "").replace("heal\n", ""));
 }
 
 #[needs(pg_ctlcluster, ptrace)]
