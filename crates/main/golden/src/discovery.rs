@@ -3,7 +3,7 @@
 //! Every regular file with the extension of a script is a script, unless it is hidden or an ignore file lists it.
 //! A file with another extension that `master` runs (`A.TXT`, `b.json`) counts as a script only if it is named on the
 //! command line or has a golden file. Otherwise it is reported as left out. Cases are in the byte order of the scripts'
-//! paths, but searches come last.
+//! paths, but searches come last, the shortest first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -133,8 +133,9 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     let mut gaps = unmatched_filters(filters, &selected);
     let ignored = ignored_cases(selection, &found.ignored, is_named);
     gaps.extend(ignored.iter().filter_map(|(case, entry)| ignored_test_warning(case, entry)));
-    // A search takes long, and a named scenario explains a failure better.
-    cases.sort_by_key(|case| case.marks.search.is_some());
+    // A search takes long, and a named scenario explains a failure better. An optional search runs only if the user has
+    // asked for it, so it does not wait for the others.
+    cases.sort_by_key(|case| case.marks.search.as_ref().map(|search| (case.marks.optional.is_none(), search.schedules)));
     narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
     // A shard may have only skipped cases, so it cannot tell from its own that the suite tests nothing.
     if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of_case(case), SkipComment::Reason(_))) {
