@@ -42,6 +42,7 @@ static bool write_header(int fd) {
 
 static void apply_header(const char *name, Records *records) {
     int durable = records->count ? records->at[0].index : 0;
+    if (bug("damage-ends-log") && !strcmp(name, "log")) durable = MIN(durable, records->count - 1);
     if (durable < 1 || durable >= records->count) die("%s is damaged", name);
     records->count = durable;
     memmove(records->at, records->at + 1, records->count * sizeof(Record));

@@ -111,7 +111,8 @@ static Response perform(const char *command, bool is_read) {
         if (response.kind == TIMED_OUT && bug("reuses-timed-out-connection")) return response;
         bool has_responded = response.kind == REJECTED || response.kind == FAILED;
         if (!has_responded || !bug("stays-with-isolated-server")) leave_server();
-        if (now_ms() >= deadline_ms || (response.kind > REJECTED && !is_read)) return response;
+        bool may_repeat = is_read || response.kind <= REJECTED || (response.kind == LOST && bug("repeats-lost-write"));
+        if (now_ms() >= deadline_ms || !may_repeat) return response;
         usleep(PAUSE_MS * 1000);
     }
 }

@@ -175,6 +175,11 @@ static void finish(int slot, Result result) {
 // An entry of the kind MEMBERS has the previous members as `expected`.
 static Result apply(Record record) {
     if (record.kind != MEMBERS) return execute(record);
+    bool removes_self = record.expected & ~record.value & ONLY(self);
+    if (removes_self && role != LEADER && bug("obeys-former-removal")) {
+        say("shutting down, because this server has been removed");
+        exit(0);
+    }
     update_members();
     return (Result){record.value == record.expected ? DIFFERENT : DONE, 0};
 }
@@ -238,6 +243,7 @@ static void count_vote(int from) {
 static void consider_vote(int from, Message message) {
     // Until it has caught up, a new server could be mistaken for an earlier one with its id.
     if (!members && !last_index()) return;
+    if (!(members & ONLY(from)) && bug("votes-only-for-members")) return;
     int log_term = bug("votes-by-log-length") ? message.log_term : entry(last_index())->term;
     if (message.log_term < log_term || (message.log_term == log_term && message.index < last_index())) return;
     if (message.type == PREVOTE) {
@@ -469,7 +475,7 @@ void on_start(void) {
     Record mark = snapshot.at[0];
     if (mark.key > format_of(version)) die("the snapshot is from a later version");
     if (!mark.index || bug("snapshot-omits-members")) mark.value = first_members;
-    decode_table(mark.key, snapshot.at + 1, snapshot.count - 1);
+    decode_table(bug("misreads-old-snapshot") ? format_of(version) : mark.key, snapshot.at + 1, snapshot.count - 1);
     compact(mark);
     say("recovered term %d and index %d", term, last_index());
     // Staggered, so that a script knows the first leader.
