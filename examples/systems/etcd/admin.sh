@@ -1,4 +1,4 @@
-# The actions that take more than one command. Usage: admin.sh remove NAME | move-leader NAME | compact
+# The actions that take more than one command. Usage: admin.sh add NAME | remove NAME | move-leader NAME | compact
 set -e
 
 # This read is linearizable, so the local member then knows every change of the members that has taken effect.
@@ -7,6 +7,8 @@ members=$(etcdctl member list)
 id=$(echo "$members" | sed -n "s|,.*http://$2:2380.*||p")
 
 case $1 in
+  # A repeated `member add` has several errors, and one of them does not prove that the first has taken effect.
+  add) test -n "$id" || etcdctl member add "$2" --peer-urls "http://$2:2380" ;;
   remove) test -z "$id" || etcdctl member remove "$id" ;;
   move-leader)
     # Only the leader accepts this, and `etcdctl` would fail if one of several endpoints were down.

@@ -14,6 +14,8 @@ UNKNOWN, NO_SUCH_KEY, DIFFERENT_VALUE = 13, 20, 22
 TIMEOUT_SECONDS = 3
 # Without pings, the channel would keep a connection to a dead host until TCP gives up.
 KEEPALIVE = [("grpc.keepalive_time_ms", 10_000), ("grpc.keepalive_timeout_ms", 3_000)]
+# By default, it would stay with its first server, even if that has lost the quorum.
+BALANCING = [("grpc.lb_policy_name", "round_robin")]
 
 
 def perform(client: etcd3.Etcd3Client, request: Json) -> Json:
@@ -41,7 +43,7 @@ def perform(client: etcd3.Etcd3Client, request: Json) -> Json:
 def main() -> None:
     # The library joins host and port to a gRPC target, which may list several addresses.
     host, port = f"ipv4:{sys.argv[1]}".rsplit(":", 1)
-    client = etcd3.client(host, port, timeout=TIMEOUT_SECONDS, grpc_options=KEEPALIVE)
+    client = etcd3.client(host, port, timeout=TIMEOUT_SECONDS, grpc_options=KEEPALIVE + BALANCING)
     for line in sys.stdin:
         request = json.loads(line)["body"]
         if request["type"] == "init":

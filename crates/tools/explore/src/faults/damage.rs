@@ -20,7 +20,7 @@ const DAMAGED_FILE: Fault = Fault {
     episode: Some(EpisodeForm { weight: 24, applies_to: always, effect: Effect::Maintains, inject: episode_damage }),
 };
 
-/// Only one server of a run is damaged, so that the others have all data. It may then have to serve without its leader.
+/// Only one server of a run is damaged, so that the others have all data. It may then have to lead.
 fn episode_damage(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     stage.heal_all()?;
     stage.trigger = None;
@@ -30,31 +30,31 @@ fn episode_damage(stage: &mut Stage<'_>, target: NodeName) -> Result<(), Halt> {
     if !is_whole || !stage.needs_restart.is_empty() || stage.run.runner.has_pending_actions() {
         return Ok(());
     }
+    if stage.compacts && stage.rng.one_in(2) {
+        // Then there is a snapshot to damage.
+        stage.await_compaction()?;
+    }
     let others = stage.others(target);
-    // Then the damaged server is one of the only two that have the last writes.
-    let absent = if others.len() >= 2 && stage.rng.one_in(2) { stage.rng.any_of(&others) } else { None };
-    stage.kill(absent.as_slice())?;
+    // Clients see what a server has stored only if it leads, which it must in a quorum with outdated servers.
+    let must_lead = others.len() >= 2 && !stage.rng.one_in(3);
+    let outdated = if must_lead { &others[..others.len() / 2] } else { &[] };
+    stage.kill(outdated)?;
     if stage.await_write()? {
         stage.burst_writes(8)?;
     }
     stage.drain()?;
-    let ended = if stage.rng.one_in(2) { stage.shape.servers.clone() } else { vec![target] };
+    let ended = if must_lead || stage.rng.one_in(2) { stage.shape.servers.clone() } else { vec![target] };
     stage.kill(&ended)?;
     if !stage.run.cluster().runs_program(target) {
         damage_file(stage, target)?;
     }
-    let last = stage.rng.any_of(&Vec::from_iter(others.into_iter().filter(|other| Some(*other) != absent)));
-    if let Some(last) = last
-        && stage.rng.one_in(2)
-    {
-        stage.kill(&[last])?;
-        stage.restart(stage.others(last))?;
+    if must_lead {
+        stage.restart([outdated, &[target]].concat())?;
         stage.await_write()?;
-        stage.send_rounds(2)?;
     }
     stage.heal_all()?;
-    // Only the final reads ask for all old keys, and a later change of the leader may hide their loss.
-    if stage.time_left().is_none() && stage.rng.one_in(2) { Err(Halt::WindowOver) } else { Ok(()) }
+    // Only the final reads ask for all old keys. A change of the leader, or further damage, may hide their loss.
+    if stage.time_left().is_none() { Err(Halt::WindowOver) } else { Ok(()) }
 }
 
 fn damage_file(stage: &mut Stage<'_>, server: NodeName) -> Result<(), Halt> {
