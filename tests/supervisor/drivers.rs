@@ -48,6 +48,23 @@ fn a_driver_that_hangs_or_exits_fails_the_run() {
 
 #[needs(python3, ptrace)]
 #[test]
+fn a_kind_of_request_that_has_met_only_an_outage_is_tried_after_the_probe() {
+    let outage = r#"workload lin-kv time=1ms
+exec c1 "touch /tmp/refuse"
+load 100
+wait 1s
+load
+exec c1 "rm /tmp/refuse"
+probe
+"#;
+    // With some seeds, the probe sends no `cas`.
+    for seed in 1..=10 {
+        assert_ends(project().path(), &format!("seed {seed}\n{DRIVER}{outage}"), 0, "");
+    }
+}
+
+#[needs(python3, ptrace)]
+#[test]
 fn a_client_can_be_paused_and_killed() {
     let script = r#"put c1 x 1
 pause c1

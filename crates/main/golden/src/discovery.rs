@@ -135,7 +135,8 @@ pub(super) fn discover(selection: &ScriptSelection) -> Result<FoundScripts, Tool
     gaps.extend(ignored.iter().filter_map(|(case, entry)| ignored_test_warning(case, entry)));
     // A search takes long, and a named scenario explains a failure better. An optional search runs only if the user has
     // asked for it, so it does not wait for the others.
-    cases.sort_by_key(|case| case.marks.search.as_ref().map(|search| (case.marks.optional.is_none(), search.schedules)));
+    cases
+        .sort_by_key(|case| case.marks.search.as_ref().map(|search| (case.marks.optional.is_none(), search.schedules)));
     narrow(&mut cases, script_cases.iter().chain(selected), assignments)?;
     // A shard may have only skipped cases, so it cannot tell from its own that the suite tests nothing.
     if shard.is_some() && cases.iter().all(|case| matches!(SkipComment::of_case(case), SkipComment::Reason(_))) {

@@ -2,7 +2,7 @@
 //!
 //! Deliberately missing: the check of the responses, which is in `verdict.rs`.
 
-use splitbrain_checker::workload::is_conclusive;
+use splitbrain_checker::workload::{is_conclusive, what_never_succeeded};
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_system::{ReadBack, Readers, Retries};
 
@@ -18,6 +18,8 @@ const RECOVERY: Span = Span::seconds(10);
 const ADAPTER_RETRIES: usize = 3;
 /// How many clients read back from each server at once, unless the workload has more.
 const READERS: usize = 4;
+/// The most rounds of further requests, for a kind that has met only outages.
+const MAX_FURTHER_ROUNDS: usize = 64;
 
 /// Completes the running workload. Returns it, with the number of messages between servers that its metrics count.
 pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u64), RunError> {
@@ -27,12 +29,16 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
     let run = experiment.workloads_mut().running.as_mut().expect("the caller has checked it");
     run.end_load(now);
     // Servers that have just passed a probe have recovered, but may not have converged.
-    let has_recovered = run.served_at == Some(now) && !run.workload.measures_the_end() && !has_stale_reads;
+    let is_serving = run.served_at == Some(now);
+    let has_recovered = is_serving && !run.workload.measures_the_end() && !has_stale_reads;
     let recovery = if has_recovered { Span(0) } else { RECOVERY.max(catching_up) };
     let remaining = run.until - now;
     wait(experiment, remaining)?;
     await_actions(experiment)?;
     await_answers(experiment)?;
+    if is_serving {
+        try_untested_kinds(experiment)?;
+    }
     let messages_before = experiment.cluster().server_messages();
     make_final_requests(experiment, recovery)?;
     read_back(experiment, recovery)?;
@@ -41,6 +47,22 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
         if run.workload.measures_the_end() { experiment.cluster().server_messages() } else { messages_before };
     let messages = messages - run.earlier_messages;
     Ok((run, messages))
+}
+
+/// Sends further requests while some kind has met only outages. A probe ends at its first read and write, so it may have
+/// left out another kind, such as `cas`.
+fn try_untested_kinds(experiment: &mut Experiment) -> Result<(), RunError> {
+    for _ in 0..MAX_FURTHER_ROUNDS {
+        let (run, cluster) = experiment.workload_and_cluster().expect("nothing else ends it");
+        if what_never_succeeded(&run.operations).in_outage.is_empty() {
+            break;
+        }
+        for server in run.servers() {
+            run.probe(cluster, server, None, run.pace.timeout)?;
+        }
+        await_answers(experiment)?;
+    }
+    Ok(())
 }
 
 /// Makes rounds of final requests, until the workload has no more.
