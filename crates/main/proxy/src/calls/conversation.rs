@@ -82,7 +82,7 @@ impl WireProtocol {
     fn of(first_request: &[u8]) -> Self {
         if http::request(first_request).is_some() {
             Self::Http(Box::default())
-        } else if redis::request(first_request).is_some() {
+        } else if redis::begins_with_array(first_request) {
             Self::Redis(Box::default())
         } else if postgres::is_startup(first_request) {
             Self::Postgres(Box::default())
@@ -140,6 +140,10 @@ impl Conversation {
         if matches!(self.protocol, WireProtocol::Undetected) {
             self.protocol = WireProtocol::of(data);
         }
+        // The lines so far were inline commands. While one waits for its reply, this could be its payload instead.
+        if matches!(self.protocol, WireProtocol::Lines) && self.waiting.is_empty() && redis::begins_with_array(data) {
+            self.protocol = WireProtocol::Redis(Box::default());
+        }
         let request = match &mut self.protocol {
             WireProtocol::Http(session) => return session.request(data),
             WireProtocol::Redis(session) => return session.request(data),
@@ -192,6 +196,9 @@ impl Conversation {
         }
         if packet.switches_protocol {
             self.protocol = WireProtocol::Unknown;
+        }
+        if packet.opens_tunnel {
+            *self = Self { last_reply_at: now, ..Self::new(self.port) };
         }
         // A longer part of a shared packet could contain a whole reply.
         let truncated_length = if events.len() > 1 { 1 } else { packet.truncated_length };

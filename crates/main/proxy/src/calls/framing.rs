@@ -28,6 +28,8 @@ pub(super) struct ReplyPacket {
     pub continues_message: bool,
     /// Whether the rest of the connection has another protocol.
     pub switches_protocol: bool,
+    /// Whether the rest of the connection is like a new one, whose first request shows its protocol.
+    pub opens_tunnel: bool,
     /// How many of its bytes leave the reply incomplete.
     pub truncated_length: usize,
 }

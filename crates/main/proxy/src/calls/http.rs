@@ -18,9 +18,17 @@ const SWITCHING_PROTOCOLS: u16 = 101;
 pub(super) struct HttpSession {
     requests: MessageReader,
     responses: MessageReader,
-    /// For each request without a final response, whether its method is `HEAD`.
-    is_head: VecDeque<bool>,
+    /// The methods of the requests without a final response.
+    methods: VecDeque<RequestMethod>,
     final_responses: u64,
+}
+
+/// The methods that change the framing of their response (RFC 9112, section 6.3).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RequestMethod {
+    Head,
+    Connect,
+    Other,
 }
 
 /// Finds the start lines in one direction.
@@ -52,7 +60,7 @@ impl HttpSession {
         let first = self.started_requests() + 1;
         let mut rest = data;
         while let Some(line) = self.requests.next_start_line(&mut rest) {
-            self.is_head.push_back(line.starts_with(b"HEAD "));
+            self.methods.push_back(RequestMethod::of(&line));
         }
         let is_within_start_line = self.requests.part == MessagePart::StartLine && self.is_within_request();
         let last = self.started_requests() + u64::from(is_within_start_line);
@@ -76,8 +84,11 @@ impl HttpSession {
                 self.responses.may_have_body = false;
                 continue;
             };
-            let is_head = self.is_head.pop_front().unwrap_or(false);
-            self.responses.may_have_body = !is_head && ![SWITCHING_PROTOCOLS, 204, 304].contains(&status);
+            let method = self.methods.pop_front().unwrap_or(RequestMethod::Other);
+            let is_head = method == RequestMethod::Head;
+            packet.opens_tunnel |= method == RequestMethod::Connect && (200..300).contains(&status);
+            let is_without_body = is_head || packet.opens_tunnel || [SWITCHING_PROTOCOLS, 204, 304].contains(&status);
+            self.responses.may_have_body = !is_without_body;
             if self.responses.may_have_body {
                 self.responses.body = BodyReader::until_close();
             }
@@ -93,7 +104,17 @@ impl HttpSession {
     }
 
     fn started_requests(&self) -> u64 {
-        self.final_responses + self.is_head.len() as u64
+        self.final_responses + self.methods.len() as u64
+    }
+}
+
+impl RequestMethod {
+    fn of(start_line: &[u8]) -> Self {
+        match start_line.split(|byte| *byte == b' ').next() {
+            Some(b"HEAD") => Self::Head,
+            Some(b"CONNECT") => Self::Connect,
+            _ => Self::Other,
+        }
     }
 }
 

@@ -14,8 +14,11 @@ mod http;
 mod name;
 mod postgres;
 mod redis;
+mod redis_command;
+mod redis_inline;
 mod resp;
 mod sql;
+mod sql_literals;
 #[cfg(test)]
 mod tests;
 

@@ -9,6 +9,7 @@ use splitbrain_core::framing::take_bytes;
 use super::framing::{Answers, ReplyPacket, RequestPacket};
 use super::name::{CallName, CallPurpose, NamedRequest, ReplyKind, key_template};
 use super::sql;
+use super::sql_literals::StringSyntax;
 
 /// The first half of the code in a request for encryption or cancellation.
 const NEGOTIATION: [u8; 2] = [0x04, 0xd2];
@@ -34,6 +35,7 @@ pub(super) struct PostgresSession {
     is_copying: bool,
     /// What the messages since the last counted reply have shown.
     outcome: Option<ReplyKind>,
+    string_syntax: StringSyntax,
     prepared: BTreeMap<Vec<u8>, NamedRequest>,
     last_statement: Option<CallName>,
     /// The first statement of the transaction that has changed rows. It tells one `COMMIT` from another.
@@ -85,9 +87,9 @@ impl PostgresSession {
         for (tag, body) in self.requests.split(data) {
             self.count_request(tag);
             match tag {
-                b'Q' => statements.push(statement(string(body, 0))),
+                b'Q' => statements.push(statement(string(body, 0), self.string_syntax)),
                 b'P' => {
-                    self.prepared.insert(string(body, 0).to_vec(), statement(string(body, 1)));
+                    self.prepared.insert(string(body, 0).to_vec(), statement(string(body, 1), self.string_syntax));
                     setup = Some("prepare");
                 }
                 b'B' => statements.extend(self.prepared.get(string(body, 1)).cloned()),
@@ -157,6 +159,7 @@ impl PostgresSession {
             self.note_outcome(tag, body);
             match tag {
                 b'Z' => self.count_ready(&mut packet),
+                b'S' => self.note_setting(body),
                 // The callee asks for rows, or begins to replicate.
                 b'G' | b'W' => {
                     self.is_copying = true;
@@ -186,6 +189,15 @@ impl PostgresSession {
         }
     }
 
+    fn note_setting(&mut self, body: &[u8]) {
+        match body {
+            b"standard_conforming_strings\0on\0" => self.string_syntax = StringSyntax::Standard,
+            b"standard_conforming_strings\0off\0" => self.string_syntax = StringSyntax::Escapes,
+            // No other setting changes a name.
+            _ => {}
+        }
+    }
+
     fn note_outcome(&mut self, tag: u8, body: &[u8]) {
         match tag {
             b'E' => self.outcome = Some(ReplyKind::Error),
@@ -200,8 +212,8 @@ impl PostgresSession {
     }
 }
 
-fn statement(text: &[u8]) -> NamedRequest {
-    NamedRequest::new(sql::name_of(text), text)
+fn statement(text: &[u8], syntax: StringSyntax) -> NamedRequest {
+    NamedRequest::new(sql::name_of(text, syntax), text)
 }
 
 fn session_call(name: &str) -> NamedRequest {

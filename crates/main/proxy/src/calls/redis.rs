@@ -1,18 +1,13 @@
-//! Counts the commands and replies of redis, and names its requests by their command and first key.
+//! Counts the commands and replies of redis, and finds the commands with which a packet begins.
 
 use std::collections::VecDeque;
 
 use super::framing::{Answers, ReplyPacket, RequestPacket};
-use super::name::{CallName, CallPurpose, MAX_SHOWN_BYTES, NamedRequest, ReplyKind, key_template, short_hash};
+use super::name::{CallName, CallPurpose, MAX_SHOWN_BYTES, NamedRequest, ReplyKind, key_template};
+use super::redis_command::name_of;
+use super::redis_inline::inline_words;
 use super::resp::{RespReader, ValueBoundary};
 
-/// Their arguments are no keys, and may be passwords.
-const SESSION_COMMANDS: [&str; 10] =
-    ["AUTH", "HELLO", "PING", "ECHO", "SELECT", "CLIENT", "INFO", "COMMAND", "QUIT", "MULTI"];
-const READ_COMMANDS: [&str; 14] = [
-    "GET", "MGET", "EXISTS", "TTL", "PTTL", "HGET", "HMGET", "HGETALL", "LLEN", "LRANGE", "SMEMBERS", "ZRANGE", "SCAN",
-    "TIME",
-];
 /// After these, a command no longer has exactly one reply.
 const STREAMING_COMMANDS: [&str; 10] = [
     "SUBSCRIBE",
@@ -109,42 +104,34 @@ impl RedisSession {
     }
 }
 
+/// Returns whether a packet begins with a command that is an array. An inline command could be of another protocol.
+pub(super) fn begins_with_array(mut data: &[u8]) -> bool {
+    take_array(&mut data).is_some_and(|words| !words.is_empty())
+}
+
 /// Names the commands with which a packet begins.
-pub(super) fn request(mut data: &[u8]) -> Option<NamedRequest> {
+fn request(mut data: &[u8]) -> Option<NamedRequest> {
     let mut commands = Vec::new();
-    while let Some(words) = take_array(&mut data) {
-        let Some(name) = name_of(&words) else { continue };
-        if name.purpose == CallPurpose::Session {
-            commands.push(NamedRequest::without_text(name));
+    while let Some(line) = data.split_inclusive(|byte| *byte == b'\n').next() {
+        if line.starts_with(b"*") {
+            let Some(words) = take_array(&mut data) else { break };
+            commands.extend(command(&words));
         } else {
-            let shown: Vec<_> = words.iter().map(|word| &word[..word.len().min(MAX_SHOWN_BYTES)]).collect();
-            commands.push(NamedRequest::new(name, &shown.join(&b' ')));
+            let words = inline_words(line);
+            commands.extend(command(&Vec::from_iter(words.iter().map(Vec::as_slice))));
+            data = &data[line.len()..];
         }
     }
     NamedRequest::joined(&commands)
 }
 
-fn name_of(words: &[&[u8]]) -> Option<CallName> {
-    let (command, arguments) = words.split_first()?;
-    let mut text = String::from_utf8_lossy(command).to_uppercase();
-    if SESSION_COMMANDS.contains(&&*text) {
-        return Some(CallName::new(&text, CallPurpose::Session));
+fn command(words: &[&[u8]]) -> Option<NamedRequest> {
+    let name = name_of(words)?;
+    if name.purpose == CallPurpose::Session {
+        return Some(NamedRequest::without_text(name));
     }
-    let purpose = if READ_COMMANDS.contains(&&*text) { CallPurpose::Read } else { CallPurpose::Write };
-    let key = match (&*text, arguments) {
-        ("EVAL" | "EVALSHA" | "EVAL_RO" | "EVALSHA_RO", [script, key_count, rest @ ..]) => {
-            text += &format!(" {}", short_hash(script));
-            if *key_count == b"0" { None } else { rest.first() }
-        }
-        ("XREAD" | "XREADGROUP", _) => {
-            arguments.iter().skip_while(|word| !word.eq_ignore_ascii_case(b"STREAMS")).nth(1)
-        }
-        _ => arguments.first(),
-    };
-    if let Some(key) = key {
-        text += &format!(" {}", key_template(key));
-    }
-    Some(CallName::new(&text, purpose))
+    let shown: Vec<_> = words.iter().map(|word| &word[..word.len().min(MAX_SHOWN_BYTES)]).collect();
+    Some(NamedRequest::new(name, &shown.join(&b' ')))
 }
 
 /// Classifies a reply by its first line.
@@ -171,13 +158,19 @@ fn pushed(mut data: &[u8]) -> Option<CallName> {
 /// Takes an array of strings, or as many of them as the packet has.
 fn take_array<'d>(data: &mut &'d [u8]) -> Option<Vec<&'d [u8]>> {
     let count = take_length(data, b"*>")?;
-    let take_string = |_| {
-        let length = take_length(data, b"$")?;
-        let string = data.split_off(..length)?;
-        *data = data.strip_prefix(b"\r\n").unwrap_or_default();
-        Some(string)
-    };
-    Some((0..count).map_while(take_string).collect())
+    let strings: Vec<_> = (0..count).map_while(|_| take_string(data)).collect();
+    if strings.len() < count {
+        // The rest of the packet is part of this array, even if it looks like commands.
+        *data = &[];
+    }
+    Some(strings)
+}
+
+fn take_string<'d>(data: &mut &'d [u8]) -> Option<&'d [u8]> {
+    let length = take_length(data, b"$")?;
+    let string = data.split_off(..length)?;
+    *data = data.strip_prefix(b"\r\n").unwrap_or_default();
+    Some(string)
 }
 
 fn take_length(data: &mut &[u8], marks: &[u8]) -> Option<usize> {

@@ -2,6 +2,8 @@
 
 use splitbrain_core::framing::{LineJoiner, take_bytes};
 
+use super::redis_inline::inline_words;
+
 /// Enough for the name of a command, and of its subcommand.
 const MAX_WORDS: usize = 2;
 const MAX_WORD_BYTES: usize = 16;
@@ -67,7 +69,7 @@ impl RespReader {
     fn read_string(&mut self, data: &mut &[u8]) {
         let part = take_bytes(data, &mut self.missing_bytes);
         if let Some(word) = self.words.last_mut() {
-            word.extend(part.iter().take(MAX_WORD_BYTES - word.len()));
+            word.extend(part.iter().take(MAX_WORD_BYTES.saturating_sub(word.len())));
         }
     }
 
@@ -89,7 +91,10 @@ impl RespReader {
             // Attributes precede the value that they describe.
             (b'|', _) => self.missing_values += 2 * count + 1,
             (b'$' | b'+' | b'-' | b':' | b'_' | b'#' | b',' | b'(', _) => {}
-            _ => self.has_untyped_line = true,
+            _ => {
+                self.has_untyped_line = true;
+                self.words = inline_words(&[line, b"\n"].concat());
+            }
         }
     }
 }

@@ -1,9 +1,10 @@
 //! Names an SQL statement by its text without values.
 
-use super::name::{CallName, CallPurpose, key_template};
+use super::name::{CallName, CallPurpose};
+use super::sql_literals::{StringSyntax, without_literals};
 
-pub(super) fn name_of(statement: &[u8]) -> CallName {
-    let text = without_literals(&String::from_utf8_lossy(statement));
+pub(super) fn name_of(statement: &[u8], syntax: StringSyntax) -> CallName {
+    let text = without_literals(&String::from_utf8_lossy(statement), syntax);
     let mut text = Vec::from_iter(text.split_whitespace()).join(" ").replace(" ,", ",");
     // Lists of any length get one name.
     for (two, one) in [("-?", "?"), ("?, ?", "?"), ("?,?", "?"), ("(?), (?)", "(?)"), ("(?),(?)", "(?)")] {
@@ -23,42 +24,4 @@ pub(super) fn name_of(statement: &[u8]) -> CallName {
         _ => CallPurpose::Write,
     };
     CallName::new(text, purpose)
-}
-
-/// Replaces strings, numbers and parameters with `?`, and removes comments.
-fn without_literals(mut sql: &str) -> String {
-    let is_in_word = |character: char| character.is_alphanumeric() || "_$".contains(character);
-    let mut text = String::new();
-    while let Some(first) = sql.chars().next() {
-        if let Some(comment) = sql.strip_prefix("--") {
-            sql = after(comment, "\n");
-            text.push(' ');
-        } else if let Some(comment) = sql.strip_prefix("/*") {
-            sql = after(comment, "*/");
-            text.push(' ');
-        } else if first == '\'' || sql.starts_with("E'") {
-            sql = sql.trim_start_matches('E');
-            // A doubled quote continues the string.
-            while let Some(string) = sql.strip_prefix('\'') {
-                sql = after(string, "'");
-            }
-            text.push('?');
-        } else if first.is_ascii_digit() || first == '$' {
-            sql = sql.trim_start_matches(|character| is_in_word(character) || character == '.');
-            text.push('?');
-        } else if is_in_word(first) {
-            // Savepoints and cursors have numbered names.
-            let (word, rest) = sql.split_at(sql.find(|character| !is_in_word(character)).unwrap_or(sql.len()));
-            text += &key_template(word.as_bytes());
-            sql = rest;
-        } else {
-            text.push(first);
-            sql = &sql[first.len_utf8()..];
-        }
-    }
-    text
-}
-
-fn after<'t>(text: &'t str, end: &str) -> &'t str {
-    text.split_once(end).map_or("", |(_, rest)| rest)
 }

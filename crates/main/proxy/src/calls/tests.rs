@@ -44,7 +44,70 @@ fn names_have_no_values() {
         assert_eq!(ask(&mut Conversation::new(80), request.as_bytes()), name);
     }
     let statement = b"INSERT /* 7 */ INTO \"t\"\n VALUES (1.5, 'it''s'), (-2, $1);";
-    assert_eq!(&*sql::name_of(statement).text, "INSERT INTO t VALUES (?)");
+    assert_eq!(&*sql::name_of(statement, sql_literals::StringSyntax::Standard).text, "INSERT INTO t VALUES (?)");
+}
+
+#[test]
+fn a_value_that_is_cut_off_adds_no_commands() {
+    let request = redis(&["GET a", &format!("SET b {}", redis(&["DEL c", "DEL d"]))]);
+    for length in request.find("\r\nb\r\n").unwrap() + "\r\nb".len()..=request.len() {
+        assert_eq!(ask(&mut Conversation::new(80), &request.as_bytes()[..length]), "GET a; SET b", "{length}");
+    }
+}
+
+#[test]
+fn inline_commands_and_arrays_share_a_connection() {
+    let conversation = &mut Conversation::new(80);
+    for (request, reply, name) in [
+        ("PING\r\n", "+PONG\r\n", "PING"),
+        (&redis(&["SET a 1"]), "+OK\r\n", "SET a"),
+        (&format!("get \"b c\"\n\r\n{}", redis(&["DEL d"])), "$-1\r\n:1\r\n", "GET b c; DEL d"),
+    ] {
+        assert_eq!(ask(conversation, request.as_bytes()), name);
+        assert_eq!(&*answer(conversation, reply.as_bytes())[0].name.text, name);
+    }
+    assert_eq!(ask(conversation, b"multi\r\nINCR a\r\n"), "MULTI; INCR a");
+    assert_eq!(ask(conversation, b"exec\r\n"), "EXEC");
+    assert_eq!(answer(conversation, b"+OK\r\n+QUEUED\r\n"), []);
+    assert_eq!(answer(conversation, b"*1\r\n:2\r\n").len(), 2);
+}
+
+#[test]
+fn the_payload_of_a_line_does_not_change_the_protocol() {
+    let conversation = &mut Conversation::new(80);
+    ask(conversation, b"set a 0 0 12\r\n");
+    ask(conversation, redis(&["PING"]).as_bytes());
+    answer(conversation, b"STORED\r\n");
+    assert_eq!(ask(conversation, b"get a\r\n"), "get");
+}
+
+#[test]
+fn a_tunnel_has_the_calls_of_its_own_protocol() {
+    for (request, reply, name) in [
+        ("GET /a HTTP/1.1\r\n\r\n", "HTTP/1.1 204 OK\r\n\r\n", "GET /a"),
+        (&redis(&["GET a"]), "$-1\r\n", "GET a"),
+        ("\x16\x03", "\x16\x03", "request 1 on port 80"),
+    ] {
+        let conversation = &mut Conversation::new(80);
+        for status in [407, 200] {
+            assert_eq!(ask(conversation, b"CONNECT db:443 HTTP/1.1\r\n\r\n"), "CONNECT db:*");
+            let response = format!("HTTP/1.1 {status} A\r\nContent-Length: 0\r\n\r\n");
+            assert_eq!(answer(conversation, response.as_bytes()).len(), 1);
+        }
+        assert_eq!(ask(conversation, request.as_bytes()), name);
+        let replies = conversation.replies(reply.as_bytes(), 0, Time(20_000));
+        assert_eq!(Vec::from_iter(replies.iter().map(|reply| &*reply.name.text)), [name]);
+    }
+}
+
+#[test]
+fn the_server_tells_whether_plain_strings_have_escapes() {
+    let conversation = &mut Conversation::new(80);
+    ask(conversation, STARTUP);
+    for (setting, statement) in [("off", r"CALL f('a\'b')"), ("on", r"CALL f('a\')")] {
+        answer(conversation, &postgres(b'S', &format!("standard_conforming_strings\0{setting}\0")));
+        assert_eq!(ask(conversation, &postgres(b'Q', statement)), "CALL f(?)");
+    }
 }
 
 #[test]
