@@ -55,11 +55,11 @@ fn read_layer(
     budget: &UnpackBudget<'_>,
 ) -> io::Result<()> {
     if let Some(expected) = digest_in_name(&layer.file).filter(|digest| *digest != layer.content_digest) {
-        DigestReader::new(&mut source.file(&layer.file)?).finish()?.expect(&expected)?;
+        DigestReader::new(&mut source.file(&layer.file)?, &expected).verify()?;
     }
     let mut stream = BufReader::new(source.file(&layer.file)?);
     let mut decoded = budget.meter(Compression::of(&mut stream)?.decode(&mut stream));
-    let mut content = DigestReader::new(&mut decoded);
+    let mut content = DigestReader::new(&mut decoded, &layer.content_digest);
     let mut counted = (&mut content).take(u64::MAX);
     let mut end_of_last_entry = 0;
     let mut damage = None;
@@ -87,7 +87,7 @@ fn read_layer(
     if let Some(tree) = tree {
         tree.of_this_layer.clear();
     }
-    content.finish()?.expect(&layer.content_digest)
+    content.verify()
 }
 
 /// A root file system that is being built. All paths include `root`, and have no links below that.
@@ -167,7 +167,7 @@ impl RootTree {
     }
 
     fn create_entry(&mut self, path: &Path, entry: &mut LayerEntry<'_, '_>) -> io::Result<()> {
-        let kind = entry.header().entry_type();
+        let kind = kind_of(entry);
         let mode = entry.header().mode()? & 0o7777;
         let target = entry.link_name()?.unwrap_or_default().into_owned();
         if !(kind.is_dir() && is_directory(path)) {
@@ -198,6 +198,14 @@ impl RootTree {
             fs::set_permissions(path, Permissions::from_mode(mode))?;
         }
         Ok(())
+    }
+}
+
+fn kind_of(entry: &LayerEntry<'_, '_>) -> EntryType {
+    match entry.header().entry_type() {
+        // The format before POSIX has no type for directories, and marks them with a slash.
+        EntryType::Regular if entry.path_bytes().ends_with(b"/") => EntryType::Directory,
+        kind => kind,
     }
 }
 

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use splitbrain_sys::arch::IMAGE_PLATFORM;
 
 use crate::config::ImageConfig;
-use crate::digest::BlobDigest;
+use crate::digest::{BlobDigest, DigestReader};
 use crate::limits::read_metadata;
 use crate::source::{ImageSource, in_file};
 
@@ -81,7 +81,7 @@ struct LayerDigests {
 
 impl OciDescriptor {
     fn file(&self) -> String {
-        format!("blobs/sha256/{}", self.digest.hex())
+        format!("blobs/{}/{}", self.digest.algorithm_name(), self.digest.hex())
     }
 
     fn is_foreign(&self) -> bool {
@@ -205,11 +205,10 @@ fn keep_baseline_variant(manifests: &mut Vec<OciDescriptor>) {
 fn read_json<T: DeserializeOwned>(source: &ImageSource, name: &str) -> io::Result<(BlobDigest, T)> {
     let read = || {
         let bytes = read_metadata(&mut source.file(name)?)?;
-        let digest = BlobDigest::of(&bytes);
         if let Some(expected) = digest_in_name(name) {
-            digest.expect(&expected)?;
+            DigestReader::new(&mut bytes.as_slice(), &expected).verify()?;
         }
-        Ok((digest, serde_json::from_slice(&bytes)?))
+        Ok((BlobDigest::of(&bytes), serde_json::from_slice(&bytes)?))
     };
     read().map_err(in_file(name))
 }

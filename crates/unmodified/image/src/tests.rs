@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha512};
 use splitbrain_core::base::Draw;
 use splitbrain_os::temporary::TemporaryDirectory;
 use splitbrain_sys::arch::IMAGE_PLATFORM;
@@ -155,6 +156,38 @@ fn layers_apply_as_the_specification_says() {
         let fixture = Fixture::with_layers(&Vec::from_iter(layers.split('|').map(layer)));
         assert_eq!(listing(&fixture.open("layout").unwrap().root), expected, "{layers}");
     }
+}
+
+#[test]
+fn an_old_archive_marks_a_directory_only_by_its_slash() {
+    let mut directory = header("d/", EntryType::Regular, 0);
+    directory.as_old_mut().linkflag = [0];
+    directory.set_cksum();
+    let fixture = Fixture::with_layers(&[layer("d/a:1"), [directory.as_bytes(), &layer("d/b:2")[..]].concat()]);
+    assert_eq!(listing(&fixture.open("layout").unwrap().root), "d/ d/a:1 d/b:2");
+}
+
+#[test]
+fn sha512_digests_are_verified() {
+    let fixture = Fixture::new();
+    let blobs = fixture.path("layout/blobs/sha512");
+    fs::create_dir(&blobs).unwrap();
+    let hex = |bytes: &[u8]| const_hex::encode(Sha512::digest(bytes));
+    let blob = |bytes: &[u8]| {
+        fs::write(blobs.join(hex(bytes)), bytes).unwrap();
+        json!({"digest": format!("sha512:{}", hex(bytes))})
+    };
+    let content = layer("a:1");
+    let (os, architecture) = IMAGE_PLATFORM.split_once('/').unwrap();
+    for id in [BlobDigest::of(&content).to_string(), format!("sha512:{}", hex(&content))] {
+        let config = json!({"os": os, "architecture": architecture, "rootfs": {"diff_ids": [id]}});
+        let manifest = json!({"config": blob(config.to_string().as_bytes()), "layers": [blob(&gzip(&content))]});
+        fixture.index(&[blob(manifest.to_string().as_bytes())]);
+        assert_eq!(listing(&fixture.open_archive(&fixture.archive()).unwrap().root), "a:1");
+    }
+    fs::write(blobs.join(hex(&gzip(&content))), gzip(&layer("a:2"))).unwrap();
+    assert!(fixture.open("layout").unwrap_err().to_string().contains("wrong digest: expected sha512:"));
+    assert!(BlobDigest::try_from(format!("sha256:{}", hex(&content))).is_err());
 }
 
 #[test]
