@@ -110,6 +110,24 @@ fn a_crash_takes_unsynced_data_from_volumes_and_no_run_changes_the_image() {
 
 #[needs(busybox, namespaces, ptrace)]
 #[test]
+fn a_volume_inside_another_exists_at_each_start() {
+    let script = r#"
+        run "sleep 999" image=root volumes="/added /added/a/wal"
+        cluster servers=1
+        exec s1 "sh -c 'echo x >/added/a/wal/lost; echo /added/*/*/*'"
+        crash s1
+        restart s1
+        exec s1 "sh -c 'echo /added/*/* /added/*/*/*; rm -r /added/a'"
+        kill s1
+        restart s1
+        exec s1 "sh -c 'echo /added/*/*'"
+    "#;
+    let output = stdout_of(&run(&project_with_root(), &["s.txt"], script));
+    assert_eq!(output, "/added/a/wal/lost\n/added/a/wal /added/*/*/*\n/added/a/wal\n");
+}
+
+#[needs(busybox, namespaces, ptrace)]
+#[test]
 fn a_wipe_resets_the_root_whatever_volumes_exist() {
     let cases = [
         ("", "kill s1\ndisk s1 wipe"),

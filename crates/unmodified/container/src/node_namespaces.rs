@@ -46,6 +46,8 @@ pub struct ImageMounts {
     pub data: RawPath,
     /// The absolute paths of the volumes, without symbolic links. None is inside another.
     pub volumes: Vec<RawPath>,
+    /// The volumes inside those. Each is a directory of the volume around it.
+    pub inner_volumes: Vec<RawPath>,
     /// The files and directories of the host that are copied, each with its path in the image.
     pub copies: Vec<(RawPath, RawPath)>,
     /// Where the program and commands start.

@@ -106,7 +106,7 @@ impl Processes {
         }
         // A directory must not replace a file that was copied into it.
         copies.sort_by_key(|(_, path)| path.iter().count());
-        let volumes = volumes_of(image, &Vec::from_iter(spec.volumes.iter().map(fill_in)))?;
+        let (inner_volumes, volumes) = volumes_of(image, &Vec::from_iter(spec.volumes.iter().map(fill_in)))?;
         let working_directory = spec.directory.as_ref().map_or_else(|| image.config.working_directory(), fill_in);
         if is_provided(&working_directory) && working_directory != Path::new(&seen_data) {
             let path = working_directory.display();
@@ -121,7 +121,8 @@ impl Processes {
         create_private_directory(&scratch)?;
         let roots = self.image_roots.entry(name).or_insert_with(|| ImageRoots::new(scratch.clone()));
         let root = RawPath::from(&image.root);
-        let mounts = ImageMounts { root, scratch: scratch.into(), data, volumes, copies, working_directory };
+        let mounts =
+            ImageMounts { root, scratch: scratch.into(), data, volumes, inner_volumes, copies, working_directory };
         if let Some(path) = roots.covered_copy(&mounts) {
             return Err(io::Error::other(format!(
                 "`{}` is in a volume that exists already, so nothing can be copied there; choose a path outside it",
@@ -132,14 +133,14 @@ impl Processes {
     }
 }
 
-/// Returns the outermost of the declared and the added volumes.
-fn volumes_of(image: &UnpackedImage, added: &[PathBuf]) -> io::Result<Vec<RawPath>> {
+/// Returns the declared and the added volumes: those inside another, and the outermost.
+fn volumes_of(image: &UnpackedImage, added: &[PathBuf]) -> io::Result<(Vec<RawPath>, Vec<RawPath>)> {
     // Images for systemd declare `/sys/fs/cgroup`, which stores nothing.
     let declared = image.config.volumes().map(Path::new).filter(|path| !is_provided(path));
     let all = declared.chain(added.iter().map(PathBuf::as_path)).map(|path| checked_path(image, path));
     let all = all.collect::<io::Result<BTreeSet<_>>>()?;
-    let outermost = all.iter().filter(|path| !path.ancestors().skip(1).any(|outer| all.contains(outer)));
-    Ok(outermost.map(RawPath::from).collect())
+    let is_inner = |path: &RawPath| path.ancestors().skip(1).any(|outer| all.contains(outer));
+    Ok(all.iter().map(RawPath::from).partition(is_inner))
 }
 
 fn is_provided(path: &Path) -> bool {

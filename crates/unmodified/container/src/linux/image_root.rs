@@ -50,6 +50,9 @@ pub(super) fn enter_image(image: &ImageMounts, kept: Option<OwnedFd>, nodes: &Pa
         }
         mount_volume(&image.storage_of(volume), &point).map_err(at_path(volume))?;
     }
+    for volume in &image.inner_volumes {
+        create_directory(&root, volume)?;
+    }
     create_directory(&root, &image.working_directory)?;
     // No link of the image may lead into a directory of the host, so all paths are resolved before the first is mounted.
     let [dev, proc, sys, nodes_point] =
