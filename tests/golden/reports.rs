@@ -154,7 +154,7 @@ fn the_message_of_junit_is_the_cause_in_the_log_of_a_node() {
 fn a_failure_is_reported_with_the_end_of_the_logs_and_the_command_that_shows_it() {
     const LONGEST: usize = 10_000;
     let folder = Project::new();
-    let words = "::error::mine\\n]]><b>&amp;\\033[31m%%0A\\n";
+    let words = "::error::mine ##[error]\\n]]><b>&amp;\\033[31m%%0A\\n";
     let log = format!("seq -f '%0500g' 1000 >&2\nprintf '{words}' >&2\n");
     folder.write("server.sh", format!("{log}exec {} --protocol gossip\n", quoted(env!("CARGO_BIN_EXE_server"))));
     folder.write("scripts/a.txt", format!("run \"sh server.sh\"\n{SMALL}expect get 1 a == 2\n"));
@@ -170,6 +170,7 @@ fn a_failure_is_reported_with_the_end_of_the_logs_and_the_command_that_shows_it(
         assert!(!out.lines().any(|line| line.starts_with("::error::")), "{out}");
         assert!(xml.contains("]]&gt;&lt;b&gt;&amp;amp;"), "{xml}");
         assert!(format != "github" || out.contains("%250A"), "{out}");
+        assert_eq!(out.contains("##[error]"), format != "github", "{out}");
         let shown = folder.output_of(&output);
         assert_eq!(shown.code, 1);
     }

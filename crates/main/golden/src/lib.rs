@@ -78,7 +78,8 @@ pub use mode::Mode;
 pub use outcome::{GoldenDifference, UNANSWERED};
 pub use recognition::{has_only_comments, looks_like_script};
 pub use report::{
-    HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowReporter,
+    HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Reporter, Reporters, WorkflowEscaper,
+    WorkflowReporter,
 };
 pub use review::Review;
 pub use run::Suite;

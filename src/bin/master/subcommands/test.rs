@@ -5,7 +5,7 @@ mod project;
 use std::io;
 use std::path::{Path, PathBuf};
 
-use anstream::AutoStream;
+use anstream::{AutoStream, StripStream};
 use clap::ColorChoice;
 use splitbrain_console::terminal_width;
 use splitbrain_container::Orphans;
@@ -14,7 +14,7 @@ use splitbrain_core::finding::VerdictPolicy;
 use splitbrain_core::trace::Sink;
 use splitbrain_golden::{
     HtmlReporter, HumanReporter, JsonReporter, JunitReporter, MarkdownReporter, Mode, Reporter, Reporters, Review,
-    SNAPSHOTS, ScriptSelection, Suite, SystemFile, WorkflowReporter,
+    SNAPSHOTS, ScriptSelection, Suite, SystemFile, WorkflowEscaper, WorkflowReporter,
 };
 use splitbrain_os::platform::platform;
 use splitbrain_os::whole_file::make_folder_of;
@@ -29,6 +29,7 @@ use crate::shared::repeat::limit_options;
 
 /// The environment variable in which GitHub Actions names the file for the page of the job.
 const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
+const STANDARD_OUTPUT: &str = "standard output";
 
 /// Compares scripts with their golden files, or writes the golden files.
 pub fn test(mut arguments: TestArguments) -> Result<Verdict, ToolError> {
@@ -40,7 +41,7 @@ pub fn test(mut arguments: TestArguments) -> Result<Verdict, ToolError> {
     if arguments.list {
         return list(&suite.selection, arguments.format);
     }
-    let out = standard_output(arguments.color);
+    let out = standard_output(arguments.color, arguments.format);
     let width = terminal_width(&io::stdout()).unwrap_or(usize::MAX);
     let review = if arguments.review { Some(Review::new(out.clone(), width)?) } else { None };
     let mut reports = reports(arguments, out, width)?;
@@ -103,13 +104,18 @@ fn suite(arguments: &TestArguments, mode: Mode, system: Option<SystemFile>) -> S
     }
 }
 
-fn standard_output(color: ColorChoice) -> Sink {
+fn standard_output(color: ColorChoice, format: Format) -> Sink {
     let choice = match color {
         ColorChoice::Auto => AutoStream::choice(&io::stdout()),
         ColorChoice::Always => anstream::ColorChoice::AlwaysAnsi,
         ColorChoice::Never => anstream::ColorChoice::Never,
     };
-    Sink::new("standard output", AutoStream::new(io::stdout(), choice))
+    // Escaping comes last, because the removal of colours may form a workflow command.
+    let stream: Box<dyn io::Write> = match format {
+        Format::Human | Format::Json => Box::new(io::stdout()),
+        Format::Github => Box::new(WorkflowEscaper::new(io::stdout())),
+    };
+    Sink::new(STANDARD_OUTPUT, AutoStream::new(stream, choice))
 }
 
 fn reports(arguments: &TestArguments, out: Sink, width: usize) -> Result<Reporters, ToolError> {
@@ -117,7 +123,11 @@ fn reports(arguments: &TestArguments, out: Sink, width: usize) -> Result<Reporte
     let mut reports: Vec<Box<dyn Reporter>> = match arguments.format {
         Format::Human => vec![human],
         Format::Json => vec![Box::new(JsonReporter { out })],
-        Format::Github => vec![human, Box::new(WorkflowReporter::new(out))],
+        Format::Github => {
+            // `out` would escape the annotations.
+            let unescaped = Sink::new(STANDARD_OUTPUT, StripStream::new(io::stdout()));
+            vec![human, Box::new(WorkflowReporter::new(unescaped))]
+        }
     };
     if let Some(path) = &arguments.junit {
         reports.push(Box::new(JunitReporter::new(path.clone(), arguments.suite.as_deref())?));

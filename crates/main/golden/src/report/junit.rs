@@ -1,5 +1,8 @@
 //! Writes the report for CI systems: JUnit XML with one test for each case.
+//!
+//! No two tests have the same class and name, because CI systems would keep only one of them.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -42,10 +45,8 @@ impl JunitReporter {
 
     fn test_of(&self, case: &Case, status: TestCaseStatus, time: Duration) -> TestCase {
         let (directory, name) = case.directory_and_name();
-        // Some readers skip cases with an empty class name.
-        let class = if directory.is_empty() { self.suite.name.as_str() } else { directory };
         let mut test = TestCase::new(name, status);
-        test.set_classname(class).set_time(time);
+        test.set_classname(class_of(directory, self.suite.name.as_str())).set_time(time);
         test
     }
 }
@@ -83,7 +84,36 @@ impl Reporter for JunitReporter {
         self.suite.add_test_cases(summary.unreferenced.iter().map(|path| unreferenced(path)));
         self.suite.add_test_cases(summary.blocking_gaps().map(blocking_gap));
         self.suite.add_properties(suite_properties(summary)).set_time(summary.wall);
+        number_duplicates(&mut self.suite.test_cases);
         write_whole(&self.path, &document(self.suite.clone(), summary.wall))
+    }
+}
+
+/// Returns the class of the scripts in a directory. It does not depend on which scripts run, so shards agree on it.
+fn class_of(directory: &str, suite: &str) -> String {
+    if directory.is_empty() {
+        // Some readers skip cases with an empty class name.
+        suite.to_owned()
+    } else if directory == suite {
+        format!("{directory}/")
+    } else {
+        directory.to_owned()
+    }
+}
+
+/// Appends a number to the name of each test that a CI system would take for an earlier one.
+fn number_duplicates(tests: &mut [TestCase]) {
+    let mut keys = BTreeSet::new();
+    for test in tests {
+        let class = test.classname.as_deref().unwrap_or_default();
+        let mut name = test.name.as_str().to_owned();
+        let mut number = 1;
+        // GitLab joins the two in this way, so it cannot tell `a_b/c` from `a/b_c`.
+        while !keys.insert(format!("{class}_{name}")) {
+            number += 1;
+            name = format!("{} #{number}", test.name.as_str());
+        }
+        test.name = name.into();
     }
 }
 
@@ -217,6 +247,22 @@ fn divergence_and_commands(outcome: &CaseOutcome) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_directory_with_the_name_of_the_suite_has_its_own_class() {
+        assert_eq!(["", "a", "b"].map(|directory| class_of(directory, "a")), ["a", "a/", "b"]);
+    }
+
+    #[test]
+    fn tests_with_one_key_get_different_names() {
+        let mut tests = [("a", "b_c"), ("a", "b_c #2"), ("a_b", "c"), ("a", "b_c"), ("d", "c")].map(|(class, name)| {
+            let mut test = TestCase::new(name, TestCaseStatus::success());
+            test.set_classname(class);
+            test
+        });
+        number_duplicates(&mut tests);
+        assert_eq!(tests.each_ref().map(|test| test.name.as_str()), ["b_c", "b_c #2", "c #3", "b_c #4", "c"]);
+    }
 
     #[test]
     fn report_has_only_characters_that_xml_allows() {

@@ -17,6 +17,7 @@ mod json;
 mod junit;
 mod markdown;
 mod workflow;
+mod workflow_escape;
 
 pub use html::HtmlReporter;
 pub use human::HumanReporter;
@@ -24,6 +25,7 @@ pub use json::JsonReporter;
 pub use junit::JunitReporter;
 pub use markdown::MarkdownReporter;
 pub use workflow::WorkflowReporter;
+pub use workflow_escape::WorkflowEscaper;
 
 /// A report on the cases of a suite.
 pub trait Reporter {

@@ -119,7 +119,7 @@ impl WorkflowReporter {
         let annotation = Annotation {
             path: case.script.clone(),
             properties: format!("{line},title={title}"),
-            explanation: shortened(explanation(outcome) + &evidence.logs, MESSAGE_LENGTH),
+            explanation: shortened(without_markers(&(explanation(outcome) + &evidence.logs)), MESSAGE_LENGTH),
             end: command_lines(outcome),
         };
         self.failures.begin(outcome, annotation);
@@ -231,12 +231,21 @@ fn line_named(case: &Case, stderr: &str) -> Option<usize> {
 
 /// Escapes a message, so that it is one line.
 fn data(text: &str) -> String {
+    one_line(&without_markers(text))
+}
+
+/// A runner that does not know the command of a line looks for another one in its message.
+fn without_markers(text: &str) -> String {
+    text.replace("##[", r"##\[")
+}
+
+fn one_line(text: &str) -> String {
     text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 /// Escapes the value of a property, which ends at a comma or colon.
 fn property(text: &str) -> String {
-    data(text).replace(':', "%3A").replace(',', "%2C")
+    one_line(text).replace(':', "%3A").replace(',', "%2C")
 }
 
 #[cfg(test)]
@@ -246,6 +255,7 @@ mod tests {
     #[test]
     fn workflow_command_delimiters_are_escaped() {
         assert_eq!(data("a: 50%\r\nb::c"), "a: 50%25%0D%0Ab::c");
+        assert_eq!(data("a ##[error]"), r"a ##\[error]");
         assert_eq!(property("a,b:c\n"), "a%2Cb%3Ac%0A");
     }
 
