@@ -3,4 +3,6 @@
 mod check;
 mod durable;
 mod gateways;
+mod maelstrom_rules;
+mod user_json;
 mod workloads;

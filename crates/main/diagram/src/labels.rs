@@ -5,7 +5,8 @@
 
 use std::fmt;
 
-use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use serde_json::value::RawValue;
 use splitbrain_core::base::NodeName;
 
 use crate::words::visible;
@@ -35,6 +36,9 @@ pub(super) const UNNAMED: [&str; 6] = ["f", "key", "value", "phase", "data", "te
 
 /// The fields that are shown once. Entries of a log only repeat them.
 pub(super) const SHOWN_ONCE: [&str; 2] = ["term", "ballot"];
+
+/// Each level of a body is parsed again, so deeper ones are left out.
+const MAX_DEPTH: usize = 32;
 
 /// Returns the label of a message.
 pub(super) fn body_in_words(kind: &str, body: &str) -> String {
@@ -67,30 +71,34 @@ impl Label {
     fn of(body: &str, shown_once: &'static [&'static str]) -> Self {
         let mut label = Self { shown_once, ..Self::default() };
         if let Ok(body) = serde_json::from_str(body) {
-            label.add(body);
+            label.add(body, 0);
         }
         label
     }
 
-    fn add(&mut self, value: OrderedJson) {
-        match value {
-            OrderedJson::Null => {}
-            OrderedJson::Scalar(text) => self.words.push((self.name.take(), text)),
-            OrderedJson::List(items) => {
-                for item in items {
-                    self.add(item);
+    fn add(&mut self, value: &RawValue, depth: usize) {
+        let text = value.get();
+        match text.as_bytes()[0] {
+            b'n' => {}
+            b'[' | b'{' if depth == MAX_DEPTH => self.words.push((self.name.take(), "…".to_owned())),
+            b'[' => {
+                for item in serde_json::from_str::<Vec<&RawValue>>(text).unwrap_or_default() {
+                    self.add(item, depth + 1);
                 }
             }
-            OrderedJson::Fields(fields) => {
+            b'{' => {
+                let OrderedFields(fields) = serde_json::from_str(text).unwrap_or_default();
                 for (name, value) in fields {
-                    self.add_field(name, value);
+                    self.add_field(name, value, depth + 1);
                 }
             }
+            b'"' => self.words.push((self.name.take(), serde_json::from_str(text).unwrap_or_else(|_| text.to_owned()))),
+            _ => self.words.push((self.name.take(), text.to_owned())),
         }
         self.name = None;
     }
 
-    fn add_field(&mut self, name: String, value: OrderedJson) {
+    fn add_field(&mut self, name: String, value: &RawValue, depth: usize) {
         if BOOKKEEPING.contains(&name.as_str()) || self.seen.contains(&name) {
             return;
         }
@@ -110,63 +118,31 @@ impl Label {
         } else {
             Some(name)
         };
-        self.add(value);
+        self.add(value, depth);
     }
 }
 
-/// A JSON value whose fields keep their order.
-enum OrderedJson {
-    Null,
-    Scalar(String),
-    List(Vec<Self>),
-    Fields(Vec<(String, Self)>),
-}
+/// The fields of an object, in their order.
+#[derive(Default)]
+struct OrderedFields<'j>(Vec<(String, &'j RawValue)>);
 
-impl<'de> Deserialize<'de> for OrderedJson {
+impl<'de> Deserialize<'de> for OrderedFields<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(OrderedVisitor)
+        deserializer.deserialize_map(FieldsVisitor)
     }
 }
 
-struct OrderedVisitor;
+struct FieldsVisitor;
 
-impl<'de> Visitor<'de> for OrderedVisitor {
-    type Value = OrderedJson;
+impl<'de> Visitor<'de> for FieldsVisitor {
+    type Value = OrderedFields<'de>;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("a JSON value")
+        formatter.write_str("a JSON object")
     }
 
-    fn visit_unit<E>(self) -> Result<OrderedJson, E> {
-        Ok(OrderedJson::Null)
-    }
-
-    fn visit_bool<E>(self, value: bool) -> Result<OrderedJson, E> {
-        Ok(OrderedJson::Scalar(value.to_string()))
-    }
-
-    fn visit_i64<E>(self, value: i64) -> Result<OrderedJson, E> {
-        Ok(OrderedJson::Scalar(value.to_string()))
-    }
-
-    fn visit_u64<E>(self, value: u64) -> Result<OrderedJson, E> {
-        Ok(OrderedJson::Scalar(value.to_string()))
-    }
-
-    fn visit_f64<E>(self, value: f64) -> Result<OrderedJson, E> {
-        Ok(OrderedJson::Scalar(serde_json::Value::from(value).to_string()))
-    }
-
-    fn visit_str<E>(self, value: &str) -> Result<OrderedJson, E> {
-        Ok(OrderedJson::Scalar(value.to_owned()))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<OrderedJson, A::Error> {
-        std::iter::from_fn(|| list.next_element().transpose()).collect::<Result<_, _>>().map(OrderedJson::List)
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<OrderedJson, A::Error> {
-        std::iter::from_fn(|| map.next_entry().transpose()).collect::<Result<_, _>>().map(OrderedJson::Fields)
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
+        std::iter::from_fn(|| map.next_entry().transpose()).collect::<Result<_, _>>().map(OrderedFields)
     }
 }
 
@@ -181,6 +157,7 @@ mod tests {
             (r#"{"ballot":{"number":4,"server":"s3"},"base":null,"length":1}"#, "ballot=4 server=s3 length=1"),
             (r#"{"msg_id":1,"key":"a","from":1,"to":-2.5}"#, "a from=1 to=-2.5"),
             (r#"{"entries":[{"operation":{"f":"put","key":"a","value":"1"}}],"ok":true}"#, "put a 1 ok=true"),
+            (r#"{"id":1180591620717411303425,"at":[1.50,1e999]}"#, "id=1180591620717411303425 at=1.50 1e999"),
             (r#"{"empty":[],"messages":[1,2],"topology":{"n1":["n2"]}}"#, "messages=1 2 n1: n2"),
         ] {
             assert_eq!(body_in_words("m", body), format!("m {label}"));

@@ -17,8 +17,11 @@ use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store;
 use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
 use splitbrain_core::wire::control::InvokeOk;
-use splitbrain_core::wire::envelope::{CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of};
+use splitbrain_core::wire::envelope::{
+    CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of, kind_or_untyped,
+};
 use splitbrain_core::wire::program_disk::DiskCall;
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, StateChange, printed};
 use splitbrain_protocols::multi_paxos;
 use splitbrain_proxy::CallTracker;
@@ -412,7 +415,7 @@ impl Reader {
         input: &str,
     ) -> serde_json::Result<(StepKind, Option<Cause>)> {
         let LineToNode { src, body, .. } = serde_json::from_str(input)?;
-        let kind = kind_of(body)?;
+        let kind = kind_or_untyped(body);
         Ok(match (&*src, &*kind) {
             (MASTER, "init") => (StepKind::Init, None),
             (MASTER, "invoke") => {
@@ -463,7 +466,7 @@ impl Reader {
         output: &str,
     ) -> serde_json::Result<Option<DrawnMessage>> {
         let LineFromNode { dest, body, .. } = serde_json::from_str(output)?;
-        let (body, kind) = (body.get(), kind_of(body.get())?);
+        let (body, kind) = (body.get(), kind_or_untyped(body.get()));
         match (&*dest, &*kind) {
             (CLOCK, "done") => self.diagram.steps[step].changes = serde_json::from_str::<Done>(body)?.state,
             (CLOCK, "set_timer") => {
@@ -600,7 +603,7 @@ impl Reader {
         let (Some((from, to)), Some(body), Some(kind)) = (ends(line), line.body, &line.message_type) else {
             return Ok(());
         };
-        let fields = |name: &str| serde_json::from_str::<Json>(body.get()).map(|body| body[name].as_u64());
+        let fields = |name: &str| user_json::parse(body.get()).map(|body| body[name].as_u64());
         if line.kind == "sent" {
             let packet = shown_body(kind, body.get(), &mut self.calls, moment.at);
             self.send(line.message, new_message(moment, (from, to), kind, packet.as_deref().unwrap_or(body.get())));
@@ -610,7 +613,7 @@ impl Reader {
                 && let Some(id) = fields("msg_id")?
             {
                 let index = self.begin_operation(moment, from, parse_body(kind, body.get())?);
-                let request = serde_json::from_str::<Json>(body.get())?;
+                let request = user_json::parse(body.get())?;
                 let named = request[SERVER_FIELD].as_str().and_then(|name| name.parse().ok());
                 self.diagram.operations[index].server = if to.is_server() { Some(to) } else { named.or(Some(to)) };
                 if let Some(WorkloadRequest { timeout }) = line.workload {
@@ -703,7 +706,7 @@ fn outcome_of_error(code: Option<ErrorCode>) -> TimedOutcome {
 
 /// Parses the body of a request, or of a response, which is shown in the same way.
 fn parse_body(kind: &str, body: &str) -> serde_json::Result<DrawnRequest> {
-    let fields = content_of(body)?.into_iter().map(|(name, value)| (name, value.to_string())).collect();
+    let fields = content_of(body)?.into_iter().map(|(name, value)| (name, user_json::to_text(&value))).collect();
     Ok(DrawnRequest::Message { kind: kind.to_owned(), fields })
 }
 
@@ -714,7 +717,7 @@ fn answer_in_brief(kind: &str, body: &str) -> serde_json::Result<String> {
     Ok(match (code, &content.values().collect::<Vec<_>>()[..]) {
         (Some(code), _) => error_in_words(code, content.get("text").and_then(Json::as_str).unwrap_or_default()),
         (None, []) if kind.ends_with("_ok") => "ok".to_owned(),
-        (None, [value]) if kind.ends_with("_ok") => value.to_string(),
+        (None, [value]) if kind.ends_with("_ok") => user_json::to_text(value),
         (None, _) => parse_body(kind, body)?.to_string(),
     })
 }
@@ -735,7 +738,7 @@ fn name_of(code: ErrorCode) -> Option<String> {
 
 /// Returns the fields of a body, without those that only match answers to requests.
 fn content_of(body: &str) -> serde_json::Result<serde_json::Map<String, Json>> {
-    let Json::Object(mut fields) = serde_json::from_str(body)? else { return Ok(serde_json::Map::new()) };
+    let Json::Object(mut fields) = user_json::parse(body)? else { return Ok(serde_json::Map::new()) };
     fields.retain(|name, _| !["type", "msg_id", "in_reply_to", SERVER_FIELD].contains(&name.as_str()));
     Ok(fields)
 }

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 use splitbrain_core::base::NodeName;
+use splitbrain_core::wire::user_json;
 
 use crate::queue::MessageDue;
 
@@ -63,7 +64,7 @@ impl Relay {
         }
         let mut body = Vec::new();
         message.payload.encode(&mut body);
-        let body = serde_json::from_slice(&body).unwrap_or_default();
+        let body = user_json::parse_bytes(&body).unwrap_or_default();
         self.news.push(if message.from.is_server() {
             RelayNews::LostResponse(message.to, body)
         } else {
@@ -78,7 +79,7 @@ impl Relay {
 
     /// Notes that a response has arrived.
     pub fn note_response(&mut self, client: NodeName, body: &[u8]) {
-        self.news.push(RelayNews::Response(client, serde_json::from_slice(body).unwrap_or_default()));
+        self.news.push(RelayNews::Response(client, user_json::parse_bytes(body).unwrap_or_default()));
     }
 
     /// Returns what has become of such messages since the last call.

@@ -5,11 +5,13 @@ use std::borrow::Cow;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
+use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::wire::control::{InitOk, Inspect, InspectOk, InvokeOk};
 use splitbrain_core::wire::disk::{DISK, DiskOutput};
 use splitbrain_core::wire::envelope::{
-    CLOCK, CancelTimer, Done, FIRST_CLIENT, GiveUp, LineFromNode, MASTER, SetTimer, kind_of,
+    CLOCK, CancelTimer, Done, FIRST_CLIENT, GiveUp, LineFromNode, MASTER, SetTimer, UNTYPED, kind_of,
 };
 use splitbrain_core::wire::json::split_near;
 use splitbrain_core::wire::{Completion, ErrorBody};
@@ -64,7 +66,29 @@ fn is_object(json: &[u8]) -> bool {
     json.trim_ascii_start().first() == Some(&b'{')
 }
 
-/// Parses the envelope of a line, and the type of its body. With a `name`, lines of other senders are refused.
+/// The line of a Maelstrom program, which may have no other fields.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct MaelstromLine<'a> {
+    #[serde(borrow)]
+    src: Cow<'a, str>,
+    #[serde(borrow)]
+    dest: Cow<'a, str>,
+    #[serde(borrow)]
+    body: &'a RawValue,
+    /// A program may reuse the envelope of a request for its response.
+    #[serde(default, rename = "id")]
+    _id: i64,
+}
+
+impl<'a> From<MaelstromLine<'a>> for LineFromNode<'a> {
+    fn from(MaelstromLine { src, dest, body, .. }: MaelstromLine<'a>) -> Self {
+        Self { src, dest, early: false, body }
+    }
+}
+
+/// Parses the envelope of a line, and the type of its body. With a `name`, lines of other senders are refused. Without
+/// one, Maelstrom's rules apply.
 fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNode<'a>, Cow<'a, str>), ProtocolError> {
     if !is_object(line) {
         let reason = "a message must be a JSON object, starting with `{`; write log output to standard error";
@@ -72,7 +96,11 @@ fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNod
     }
     let text = std::str::from_utf8(line)
         .map_err(|error| malformed(line, format!("invalid UTF-8 at byte {}", error.valid_up_to() + 1)))?;
-    let envelope: LineFromNode<'a> = serde_json::from_str(text).map_err(|error| {
+    let envelope = match name {
+        Some(_) => serde_json::from_str::<LineFromNode<'a>>(text),
+        None => serde_json::from_str::<MaelstromLine<'a>>(text).map(LineFromNode::from),
+    };
+    let envelope = envelope.map_err(|error| {
         let continues_on_next_line = error.is_eof() && text.trim_end().ends_with(['{', ',']);
         if continues_on_next_line {
             LineProblem::SeveralLines.of(Quoted::new(line))
@@ -83,8 +111,13 @@ fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNod
     if !is_object(envelope.body.get().as_bytes()) {
         return Err(malformed(line, "the body is not a JSON object"));
     }
-    let kind =
-        kind_of(envelope.body.get()).map_err(|error| malformed(line, reason_in_body(envelope.body.get(), &error)))?;
+    let body = envelope.body.get();
+    let is_for_peer = || name.is_none() && envelope.dest.parse().is_ok_and(NodeName::is_server);
+    let kind = match kind_of(body) {
+        Ok(kind) => kind,
+        Err(_) if is_for_peer() => Cow::Borrowed(UNTYPED),
+        Err(error) => return Err(malformed(line, reason_in_body(body, &error))),
+    };
     if name.is_some_and(|name| envelope.src != name) {
         return Err(LineProblem::ForgedSource(envelope.src.into_owned()).of(Quoted::new(line)));
     }
@@ -94,8 +127,7 @@ fn parse_envelope<'a>(name: Option<&str>, line: &'a [u8]) -> Result<(LineFromNod
 /// Says what is wrong with a body, and in which field if the position of the error is in the value of one.
 fn reason_in_body(body: &str, error: &serde_json::Error) -> String {
     let reason = LineProblem::in_json_terms(&error.to_string());
-    let fields: std::collections::BTreeMap<String, &serde_json::value::RawValue> =
-        serde_json::from_str(body).unwrap_or_default();
+    let fields: std::collections::BTreeMap<String, &RawValue> = serde_json::from_str(body).unwrap_or_default();
     let field = fields.iter().find(|(_, value)| {
         // A raw value borrows from the body, so its address gives its offset.
         let start = value.get().as_ptr().addr() - body.as_ptr().addr();

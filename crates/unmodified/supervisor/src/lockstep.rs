@@ -118,7 +118,7 @@ pub fn supervise(config: &SupervisorConfig, argv: &[String]) -> io::Result<ExitC
             if supervisor.network.is_some() {
                 supervisor.on_control_message(src, body, &mut output)?;
             } else if src != CLOCK {
-                supervisor.feed_message(src, *name, body);
+                supervisor.streams.feed_message(src, *name, body);
             }
         }
         if let Some(messages) = backlog.take() {

@@ -6,7 +6,6 @@
 
 use std::io;
 
-use splitbrain_core::base::NodeName;
 use splitbrain_core::base::log_target::{SCHEDULER, TIME};
 
 use crate::diagnostics::shown_deadline;
@@ -32,11 +31,6 @@ enum Expiry {
 }
 
 impl Supervisor {
-    /// Writes a message to the program's stdin, as Maelstrom would.
-    pub fn feed_message(&mut self, src: &str, dest: NodeName, body: &str) {
-        self.feed_stdin(&format!("{{\"src\":\"{src}\",\"dest\":\"{dest}\",\"body\":{body}}}\n"));
-    }
-
     /// Writes a line to the program's stdin.
     pub fn feed_stdin(&mut self, line: &str) {
         self.streams.feed(line.as_bytes());

@@ -8,6 +8,8 @@ use std::os::fd::{AsFd as _, OwnedFd};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::unistd::pipe2;
 use rustix::io::ioctl_fionread;
+use splitbrain_core::base::NodeName;
+use splitbrain_core::wire::envelope::write_maelstrom_line;
 use splitbrain_disk::HostInode;
 
 /// How much a program may write before its first step ends. One that writes more is taken to write
@@ -31,6 +33,8 @@ pub struct Streams {
     /// terminal, and a program that polls stdin does not miss a line in its own buffer.
     lines: VecDeque<Vec<u8>>,
     has_unread_line: bool,
+    /// How many messages the program has got.
+    messages: u64,
     /// Set when a thread runs. This saves syscalls while the pipe is known to be empty.
     pub may_have_output: bool,
     stdout_reader: File,
@@ -60,6 +64,7 @@ impl Streams {
             backlog: VecDeque::new(),
             lines: VecDeque::new(),
             has_unread_line: false,
+            messages: 0,
             may_have_output: false,
             stdout_reader: File::from(stdout_reader),
             output: Vec::new(),
@@ -83,6 +88,14 @@ impl Streams {
     pub fn feed(&mut self, bytes: &[u8]) {
         self.backlog.extend(bytes);
         self.feed_backlog();
+    }
+
+    /// Feeds a message in Maelstrom's envelope.
+    pub fn feed_message(&mut self, src: &str, dest: NodeName, body: &str) {
+        self.messages += 1;
+        let mut line = Vec::new();
+        write_maelstrom_line(&mut line, self.messages, src, dest, |out| out.extend_from_slice(body.as_bytes()));
+        self.feed(&line);
     }
 
     pub fn queue_line(&mut self, line: Vec<u8>) {

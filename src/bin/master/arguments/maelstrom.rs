@@ -112,6 +112,8 @@ pub struct MaelstromArguments {
     pub force: bool,
     #[command(flatten)]
     pub limits: WallLimits,
+    #[command(flatten)]
+    pub jepsen: JepsenOptions,
     /// Arguments to pass to the --bin program. If any argument starts with `-`, put `--` before the arguments.
     pub arguments: Vec<String>,
     #[command(flatten)]
@@ -140,6 +142,39 @@ impl MaelstromArguments {
     pub fn strictest_model(&self) -> Option<&'static str> {
         let models: Vec<_> = self.consistency_models.iter().filter_map(|name| ConsistencyModel::named(name)).collect();
         ConsistencyModel::all_of(&models).map(|model| model.name)
+    }
+}
+
+// The options that Maelstrom inherits from Jepsen. Those for SSH have no effect there either.
+#[derive(Args)]
+pub struct JepsenOptions {
+    #[arg(long, hide = true)]
+    no_ssh: bool,
+    #[arg(long, hide = true)]
+    username: Option<String>,
+    #[arg(long, hide = true)]
+    password: Option<String>,
+    #[arg(long, hide = true)]
+    ssh_private_key: Option<PathBuf>,
+    #[arg(long, hide = true)]
+    strict_host_key_checking: bool,
+    #[arg(long, hide = true)]
+    leave_db_running: bool,
+    #[arg(long, hide = true)]
+    logging_json: bool,
+}
+
+impl JepsenOptions {
+    /// Returns the given options that have an effect only in Maelstrom, each with what to use in its place.
+    pub fn ignored(&self) -> Vec<(&'static str, &'static str)> {
+        let mut ignored = Vec::new();
+        if self.leave_db_running {
+            ignored.push(("--leave-db-running", "use --out DIR to keep the logs and files of the nodes"));
+        }
+        if self.logging_json {
+            ignored.push(("--logging-json", "use --out DIR to get the trace and the history as JSON"));
+        }
+        ignored
     }
 }
 

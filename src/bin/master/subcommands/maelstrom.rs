@@ -29,6 +29,9 @@ pub fn maelstrom(arguments: &MaelstromArguments) -> Result<Verdict, ToolError> {
         let text = format!("--topology has no effect on the {} workload", arguments.workload);
         report(Finding::new(Code::OptionIgnored, text), &mut findings);
     }
+    for (option, remedy) in arguments.jepsen.ignored() {
+        report(Finding::new(Code::OptionIgnored, format!("{option} has no effect; {remedy}")), &mut findings);
+    }
     let mut never_injected: BTreeSet<_> = arguments.nemesis.iter().copied().collect();
     for seed in first..=last {
         if first < last {
@@ -124,7 +127,7 @@ fn script_of(arguments: &MaelstromArguments, seed: u64) -> Result<(String, Vec<N
         Range { start: 0, end } => format!("nodes {end}\n"),
         Range { start, end } => format!("nodes n{start}..n{}\n", end - 1),
     };
-    if arguments.latency > 0 && servers.len() > 1 {
+    if arguments.latency > 0 {
         script += &delay_line(arguments);
     }
     script += &workload_line(arguments, servers.len());
@@ -167,6 +170,12 @@ fn workload_line(arguments: &MaelstromArguments, server_count: usize) -> String 
     let MaelstromArguments { workload, rate, time_limit, .. } = arguments;
     let clients = arguments.concurrency.clients(server_count);
     let mut line = format!("workload {workload} rate={rate} time={time_limit}s clients={clients}");
+    // Maelstrom waits for 5 s, whatever the latency is. Only `lin-kv` has a rule of its own.
+    if workload == "lin-kv" {
+        line += &format!(" timeout={}ms", (10 * arguments.latency).max(1_000));
+    } else if arguments.latency > 0 {
+        line += " timeout=5s";
+    }
     if workload == "broadcast" {
         line += &format!(" topology={}", arguments.topology.as_deref().unwrap_or("grid"));
     }

@@ -2,12 +2,13 @@
 
 use std::borrow::Cow;
 
+use serde::Deserialize as _;
 use serde_json::Value as Json;
 use splitbrain_core::base::{NodeName, Time};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::WorkloadTag;
 use splitbrain_core::wire::control::InvokeOk;
-use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
+use splitbrain_core::wire::{Completion, ErrorCode, Stamp, user_json};
 
 /// A call: one request of a client, from its invocation to its end.
 #[derive(Clone, Debug, PartialEq)]
@@ -327,9 +328,9 @@ fn field(body: &Json, name: &str) -> Option<Value> {
     if json.is_null() {
         return None;
     }
-    match serde_json::from_value(json.clone()) {
-        Ok(value) => Some(value),
+    match Value::deserialize(json) {
+        Ok(value) if user_json::literal_of(json).is_none() => Some(value),
         // A server may respond with any JSON, which must not pass for a valid value or for a missing one.
-        Err(_) => Some(Value::Literal(json.to_string().into())),
+        Ok(_) | Err(_) => Some(Value::Literal(user_json::to_text(&user_json::canonical(json)).into())),
     }
 }

@@ -19,6 +19,7 @@ use splitbrain_core::trace::{
     Sink, WorkloadTag, packet_in_body,
 };
 use splitbrain_core::wire::control::InvokeOk;
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorCode};
 
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request, error_code};
@@ -317,7 +318,7 @@ impl History {
                 line.field_if_any("server", *server).field_if_any("stamp", call.stamp());
             }
             Request::Message(body) => {
-                line.field("f", call.kind()).field("value", without_envelope(call.answer().unwrap_or(body)));
+                line.field("f", call.kind()).user_json("value", &without_envelope(call.answer().unwrap_or(body)));
                 line.field("server", server);
                 if ended.is_none() {
                     line.field_if_any("workload", workload.as_ref());
@@ -364,9 +365,8 @@ impl Observer for History {
                 Ok(())
             }
             Event::Outside { message: MessageName { from, to, .. }, end, body, workload, .. } => {
-                // A body that cannot be parsed, such as one with a number out of range, becomes `null`, which answers
-                // no request.
-                let read = || serde_json::from_slice::<Json>(body).unwrap_or_default();
+                // A body that cannot be parsed, because it is nested too deeply, becomes `null`, which answers no request.
+                let read = || user_json::parse_bytes(body).unwrap_or_default();
                 let is_caller = |node: &NodeName| node.kind == NodeKind::Client && !self.client_nodes.contains(node);
                 match end {
                     MessageEnd::Departure if is_caller(from) => {

@@ -30,4 +30,4 @@ pub use export::{for_elle, for_knossos, transactions_for_elle};
 pub use log::{CallLog, History};
 pub use saved::{SavedHistory, on_keys, read_history};
 pub(crate) use value::read_value;
-pub use value::{as_edn, as_key, as_text, elements_of, is_word, set_as_list, with_plain_literals};
+pub use value::{as_edn, as_key, as_text, elements_of, is_word, set_as_list};

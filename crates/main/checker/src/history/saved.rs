@@ -13,13 +13,13 @@ use splitbrain_core::finding::Finding;
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::WorkloadTag;
 use splitbrain_core::trace::json_error_reason;
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{ErrorCode, Stamp};
 
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request};
 use crate::history::error::{HISTORY_VERSION, HistoryError};
 use crate::history::jepsen::{read_jepsen, starts_with_json_object};
 use crate::history::pairing::{EventOrder, NANOSECONDS_PER_MICROSECOND, Pairing, Phase};
-use crate::history::value::exact_json;
 
 #[derive(Deserialize)]
 struct Header {
@@ -146,7 +146,7 @@ impl Line<'_> {
         let mut found = None;
         let mut request = match key {
             None => {
-                let mut body = exact_json(self.value)?;
+                let mut body = user_json::canonical(&user_json::parse(self.value.get())?);
                 // A field can be set only in an object.
                 if !body.is_object() {
                     body = json!({});

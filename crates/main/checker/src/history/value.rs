@@ -5,20 +5,18 @@
 //!
 //! - A set is `{"set": […]}`, with its elements sorted.
 //! - A keyword, symbol, character, map, tagged element, ratio, decimal or integer beyond 64 bits is a *literal*: a
-//!   string of [`LITERAL_MARK`] and its canonical EDN. An object would take ten times the memory.
+//!   string of [`LITERAL_MARK`] and its canonical EDN, as in users' JSON. An object would take ten times the memory.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
-use serde_json::value::RawValue;
 use splitbrain_core::base::{beginning, listed};
+use splitbrain_core::wire::user_json::{LITERAL_MARK, literal, literal_of};
 
 use crate::history::edn::{Edn, EdnError, Reader};
 use crate::history::token::{self, Scalar};
 
-/// The first character of a literal: a noncharacter, which Unicode reserves for internal use.
-const LITERAL_MARK: char = '\u{ffff}';
 const SET: &str = "set";
 /// The most characters of a value that a message quotes.
 const MAX_QUOTED: usize = 60;
@@ -71,10 +69,6 @@ fn invalid<'t>(token: &'t str, reason: &str) -> EdnError<'t> {
 /// Returns the beginning of a string in backquotes, for a message.
 pub(super) fn quoted(text: &str) -> String {
     format!("`{}`", beginning(text, MAX_QUOTED).replace(char::is_control, " "))
-}
-
-fn literal(edn: &str) -> Json {
-    format!("{LITERAL_MARK}{edn}").into()
 }
 
 fn string(text: String) -> Json {
@@ -153,27 +147,6 @@ pub(crate) fn read_value(text: &str) -> Result<Json, String> {
     }
 }
 
-/// Parses JSON. Integers beyond 64 bits become literals, where `serde_json` would round them.
-pub(super) fn exact_json(raw: &RawValue) -> serde_json::Result<Json> {
-    /// The fewest digits of an integer that does not fit.
-    const DIGITS: usize = 19;
-    let text = raw.get();
-    // This also limits the depth of the recursion below.
-    let rounded = serde_json::from_str(text)?;
-    if text.as_bytes().split(|byte| !byte.is_ascii_digit()).all(|digits| digits.len() < DIGITS) {
-        return Ok(rounded);
-    }
-    match rounded {
-        Json::Array(_) => serde_json::from_str::<Vec<&RawValue>>(text)?.into_iter().map(exact_json).collect(),
-        Json::Object(_) => {
-            let fields: BTreeMap<String, &RawValue> = serde_json::from_str(text)?;
-            fields.into_iter().map(|(name, value)| Ok((name, exact_json(value)?))).collect()
-        }
-        Json::Number(_) => Ok(token::scalar(text).map_or(rounded, Json::from)),
-        Json::Null | Json::Bool(_) | Json::String(_) => Ok(rounded),
-    }
-}
-
 /// Returns a value as EDN. Different values have different texts.
 #[must_use]
 pub fn as_edn(value: &Json) -> String {
@@ -199,10 +172,6 @@ pub fn as_key(value: &Json) -> String {
 #[must_use]
 pub fn is_word(text: &str) -> bool {
     token::is_symbol(text) && !["nil", "true", "false"].contains(&text)
-}
-
-fn literal_of(value: &Json) -> Option<&str> {
-    value.as_str()?.strip_prefix(LITERAL_MARK)
 }
 
 /// Returns the elements of a list or a set.
@@ -231,21 +200,6 @@ pub fn as_text(value: &Json) -> Cow<'_, str> {
         (None, Json::String(text)) => text.into(),
         (None, other) => as_edn(other).into(),
     }
-}
-
-/// Replaces the encoded literals in a message that quotes JSON with their EDN.
-#[must_use]
-pub fn with_plain_literals(mut message: &str) -> String {
-    let mut plain = String::new();
-    let opening = format!("\"{LITERAL_MARK}");
-    while let Some(at) = message.find(&opening) {
-        let mut strings = serde_json::Deserializer::from_str(&message[at..]).into_iter();
-        let Some(Ok(value)) = strings.next() else { break };
-        plain.push_str(&message[..at]);
-        plain.push_str(&as_edn(&value));
-        message = &message[at + strings.byte_offset()..];
-    }
-    plain + message
 }
 
 #[cfg(test)]

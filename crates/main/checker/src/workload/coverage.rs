@@ -21,10 +21,12 @@ pub struct NeverSucceeded {
     pub problems: Vec<Problem>,
     /// Those that were only sent while no request succeeded, not even one of a kind that works.
     pub in_outage: Vec<String>,
+    /// The names of those that were sent so rarely that faults may have taken them all.
+    pub rare: Vec<String>,
 }
 
 impl NeverSucceeded {
-    /// Returns whether each kind has succeeded.
+    /// Returns whether each kind has succeeded, or was rare.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.problems.is_empty() && self.in_outage.is_empty()
@@ -45,8 +47,10 @@ pub fn what_never_succeeded(operations: &[Call]) -> NeverSucceeded {
         never.problems.push(explain_failure("request", operations.iter()));
         return never;
     }
-    for kind in failing_kinds(operations, &working) {
-        if met_outage(kind, operations, &working) {
+    for (kind, failures) in count_failures(operations, &working) {
+        if failures < MANY_REQUESTS {
+            never.rare.push(kind.to_owned());
+        } else if met_outage(kind, operations, &working) {
             let reason = format!(
                 "every `{kind}` was sent while no request succeeded at its server; let the workload run longer"
             );
@@ -74,8 +78,8 @@ fn is_unsupported(operation: &Call) -> bool {
     operation.outcome == CallOutcome::Refused(ErrorCode::NOT_SUPPORTED)
 }
 
-/// Returns the kinds of requests, other than the `working` ones, that failed too often for bad luck.
-fn failing_kinds<'c>(operations: &'c [Call], working: &BTreeSet<&str>) -> Vec<&'c str> {
+/// Returns how often each kind of request has failed, other than the `working` ones.
+fn count_failures<'c>(operations: &'c [Call], working: &BTreeSet<&str>) -> BTreeMap<&'c str, usize> {
     let mut failures: BTreeMap<&str, usize> = BTreeMap::new();
     for operation in operations {
         if operation.is_last || working.contains(operation.kind()) {
@@ -85,8 +89,7 @@ fn failing_kinds<'c>(operations: &'c [Call], working: &BTreeSet<&str>) -> Vec<&'
         let weight = if is_unsupported(operation) { MANY_REQUESTS } else { 1 };
         *failures.entry(operation.kind()).or_default() += weight;
     }
-    failures.retain(|_, count| *count >= MANY_REQUESTS);
-    failures.into_keys().collect()
+    failures
 }
 
 /// Returns whether all requests of a kind were sent during an outage, in which the `working` kinds failed as well.

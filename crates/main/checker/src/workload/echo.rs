@@ -26,6 +26,10 @@ impl Workload for Echo {
         true
     }
 
+    fn must_serve_all(&self) -> bool {
+        true
+    }
+
     fn result_field(&self, _request: &Json) -> Option<&'static str> {
         Some("echo")
     }

@@ -3,28 +3,33 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Rng, listed};
+use splitbrain_core::base::{Rng, counted, listed};
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 
-use crate::history::{Call, kind_of_body};
+use crate::history::{Call, CallOutcome, kind_of_body};
 use crate::workload::key_pool::KeyPool;
+use crate::workload::validation::is_integer;
 use crate::workload::{Figure, Workload, WorkloadKind, WorkloadReport};
 
 pub(super) const KAFKA: WorkloadKind = WorkloadKind {
     name: "kafka",
     summary: "clients append to logs and read them in order, without gaps",
-    make: |options| Box::new(Logs { keys: KeyPool::new(options), readers: BTreeMap::new() }),
+    make: |options| Box::new(Logs { keys: KeyPool::new(options), readers: BTreeMap::new(), ends: BTreeMap::new() }),
 };
 
 /// How many logs a client reads at a time, at most.
 const MAX_POLLED_LOGS: usize = 4;
 /// How many final polls a client makes, at most.
 const MAX_FINAL_POLLS: u32 = 1_000;
+/// How many of them may return nothing before the client has read all logs. Maelstrom makes about as many.
+const MAX_FRUITLESS_POLLS: u32 = 50;
 
 struct Logs {
     keys: KeyPool,
     readers: BTreeMap<usize, Reader>,
+    /// The greatest acknowledged offset of each log.
+    ends: BTreeMap<String, u64>,
 }
 
 /// The logs that a client reads, and how far it is.
@@ -36,6 +41,8 @@ struct Reader {
     uncommitted: BTreeMap<String, u64>,
     /// Whether the last poll was answered with messages.
     has_more: bool,
+    /// How many final polls were repeated, because they had returned nothing.
+    fruitless_polls: u32,
 }
 
 impl Workload for Logs {
@@ -74,25 +81,38 @@ impl Workload for Logs {
                 for (key, offset, _) in messages(answer) {
                     reader.has_more = true;
                     let next = reader.next.entry(key.to_owned()).or_default();
-                    *next = (*next).max(offset + 1);
+                    *next = (*next).max(offset.saturating_add(1));
                     reader.uncommitted.insert(key.to_owned(), *next - 1);
+                }
+            }
+            Some("send") => {
+                if let (Some(key), Some(offset)) = (request["key"].as_str(), answer["offset"].as_u64()) {
+                    let end = self.ends.entry(key.to_owned()).or_default();
+                    *end = offset.max(*end);
                 }
             }
             _ => {}
         }
     }
 
-    /// Lets every client read all logs once more, from their beginnings on, until a poll is answered without messages.
+    /// Lets every client read all logs once more, from their beginnings on, until polls return no more messages.
     fn last(&mut self, client: usize, round: u32) -> Option<Json> {
         let reader = self.readers.entry(client).or_default();
         if round == 0 {
             reader.next = self.keys.all.clone().map(|key| (key.to_string(), 0)).collect();
             reader.has_more = true;
         }
-        // Only a response with messages sets `has_more` again, so a client whose poll gets no response asks no more.
-        let has_more = std::mem::replace(&mut reader.has_more, false);
-        if !has_more || round >= MAX_FINAL_POLLS {
+        if round >= MAX_FINAL_POLLS {
             return None;
+        }
+        // Only a response with messages sets `has_more` again.
+        if !std::mem::replace(&mut reader.has_more, false) {
+            // A server may return fewer messages than it has, and even none.
+            let is_behind = self.ends.iter().any(|(key, end)| reader.next.get(key).is_some_and(|next| next <= end));
+            if !is_behind || reader.fruitless_polls == MAX_FRUITLESS_POLLS {
+                return None;
+            }
+            reader.fruitless_polls += 1;
         }
         Some(json!({"type": "poll", "offsets": reader.next}))
     }
@@ -119,7 +139,9 @@ impl Workload for Logs {
             "poll" if !result.as_object().is_some_and(|logs| logs.values().all(is_log)) => {
                 Err("an object that maps keys to lists of [offset, message] pairs")
             }
-            "list_committed_offsets" if !result.is_object() => Err("an object that maps keys to offsets"),
+            "list_committed_offsets" if !result.as_object().is_some_and(|offsets| offsets.values().all(is_integer)) => {
+                Err("an object that maps keys to integer offsets")
+            }
             _ => Ok(()),
         }
     }
@@ -134,6 +156,8 @@ impl Workload for Logs {
         for operation in operations.iter().filter(|operation| operation.kind() == "poll") {
             check_poll(operation, &logs, &mut report.problems);
         }
+        check_order_of_sends(operations, &mut report.problems);
+        check_rejected_sends(operations, &logs, &mut report.problems);
         let mut lost = 0;
         let mut unobserved = 0;
         for (key, log) in &logs {
@@ -146,6 +170,10 @@ impl Workload for Logs {
         if any_sent && !any_read {
             let problem = Problem::from("messages were acknowledged, but no poll ever returned one".to_owned());
             report.problems.push(problem.with_code(Code::NothingPolled));
+        } else if unobserved > 0 && operations.iter().any(|operation| operation.is_last) {
+            let messages = counted(unobserved as u64, "acknowledged message");
+            let problem = Problem::from(format!("the final polls failed before any poll had returned {messages}"));
+            report.problems.push(problem.with_code(Code::NoFinalResponse));
         }
         report.figure("lost", Figure::count(lost));
         report.figure("unobserved", Figure::count(unobserved));
@@ -305,7 +333,39 @@ fn check_poll(poll: &Call, logs: &BTreeMap<String, Log>, problems: &mut Vec<Prob
             problems
                 .push(Problem::of([poll.event], text).against([logs[key].named_by[passed]]).with_code(Code::PollSkips));
         }
-        next.insert(key, offset + 1);
+        next.insert(key, offset.saturating_add(1));
+    }
+}
+
+/// Reports each message that has got an earlier offset than the previous one of its client and log.
+fn check_order_of_sends(operations: &[Call], problems: &mut Vec<Problem>) {
+    let mut previous = BTreeMap::new();
+    for send in operations {
+        let Some((key, offset, _)) = sent_message(send) else { continue };
+        let client = send.client;
+        if let Some((earlier, event)) = previous.insert((client, key), (offset, send.event))
+            && offset < earlier
+        {
+            let at = send.begun.at;
+            let text =
+                format!("{client}'s send at {at} got offset {offset} of log {key}, after an earlier one got {earlier}");
+            problems.push(Problem::of([send.event], text).against([event]).with_code(Code::SendGoesBack));
+        }
+    }
+}
+
+/// Reports each message that is in its log, although its `send` has got a definite error.
+fn check_rejected_sends(operations: &[Call], logs: &BTreeMap<String, Log>, problems: &mut Vec<Problem>) {
+    for send in operations.iter().filter(|operation| operation.kind() == "send") {
+        let CallOutcome::Refused(code) = send.outcome else { continue };
+        let Some((key, log)) = send.body()["key"].as_str().and_then(|key| logs.get_key_value(key)) else { continue };
+        let message = send.body()["msg"].to_string();
+        if let Some(offset) = log.offsets.get(&message) {
+            let error = format!("error {} ({})", code.0, code.name());
+            let text = format!("a poll returned message {message} of log {key}, whose send was rejected with {error}");
+            let problem = Problem::of([log.named_by[offset]], text).against([send.event]);
+            problems.push(problem.with_code(Code::RejectedMessagePolled));
+        }
     }
 }
 
@@ -314,7 +374,7 @@ mod tests {
     use splitbrain_core::base::{NodeName, Time};
 
     use super::*;
-    use crate::history::{CallOutcome, Moment};
+    use crate::history::Moment;
 
     /// Returns a request with its response; `None` if there was no response.
     fn operation(request: Json, answer: Option<Json>, is_last: bool) -> Call {
@@ -346,6 +406,17 @@ mod tests {
     }
 
     const NONE: [u64; 0] = [];
+
+    #[test]
+    fn the_offsets_of_one_client_rise() {
+        let codes = |sends: &[Call]| {
+            let mut problems = Vec::new();
+            check_order_of_sends(sends, &mut problems);
+            Vec::from_iter(problems.into_iter().filter_map(|problem| problem.code))
+        };
+        assert_eq!(codes(&[sent(0), sent(5), sent(3)]), [Code::SendGoesBack]);
+        assert_eq!(codes(&[sent(5), Call { client: NodeName::client(2), ..sent(3) }, sent(6)]), []);
+    }
 
     #[test]
     fn message_missing_from_final_polls_is_lost() {

@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 use splitbrain_core::base::Rng;
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
+use splitbrain_core::wire::user_json::with_plain_literals;
 
 use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer, without_stale_reads};
 use crate::history::{Call, CallOutcome};
@@ -170,5 +171,6 @@ fn timeline_line(call: &Call) -> String {
         (CallOutcome::Refused(code), _) => format!("error {} ({})", code.0, code.name()),
         (CallOutcome::Unknown, _) => "unknown".to_owned(),
     };
-    format!("\n  {} s to {until}  {} at {}: {asked}: {answer}", call.begun.at, call.client, call.asked())
+    let line = format!("\n  {} s to {until}  {} at {}: {asked}: {answer}", call.begun.at, call.client, call.asked());
+    with_plain_literals(line)
 }

@@ -33,6 +33,7 @@ use serde_json::Value as Json;
 use splitbrain_core::base::{NodeName, Rng};
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wording::RunWarning;
 
 use crate::history::{Call, kind_of_body};
@@ -179,6 +180,11 @@ pub trait Workload {
         false
     }
 
+    /// Returns whether every request to a running server must succeed.
+    fn must_serve_all(&self) -> bool {
+        false
+    }
+
     /// Returns the field that the response to a request must have, besides those that every response has. Maelstrom
     /// refuses any other. By default only a `read` has one.
     fn result_field(&self, request: &Json) -> Option<&'static str> {
@@ -228,7 +234,7 @@ impl Term {
     fn of(value: &Json) -> Self {
         match value.as_u64() {
             Some(number) => Self::Number(number),
-            None => Self::Other(value.to_string().into()),
+            None => Self::Other(user_json::to_text(value).into()),
         }
     }
 }

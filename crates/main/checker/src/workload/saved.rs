@@ -6,11 +6,11 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::{NodeName, Span, Time, Verdict, counted};
 use splitbrain_core::trace::{Problem, WorkloadTag};
+use splitbrain_core::wire::user_json::with_plain_literals;
 
 use crate::consistency::ORDERED;
 use crate::history::{
     Call, CallOutcome, HistoryError, Moment, Request, SavedHistory, kind_of_body, read_value, set_as_list,
-    with_plain_literals,
 };
 use crate::workload::coverage::is_change;
 use crate::workload::validation::check_validity;
@@ -142,7 +142,7 @@ impl SavedWorkload {
             return (Verdict::Undecided, format!("{exercised}, but none succeeded"));
         }
         if let Some(why) = why_undecidable(operations) {
-            return (Verdict::Undecided, with_plain_literals(&format!("{exercised}, {why}")));
+            return (Verdict::Undecided, with_plain_literals(format!("{exercised}, {why}")));
         }
         let mut workload = (kind.make)(&options);
         // Only final reads show whether something is missing.
@@ -162,7 +162,7 @@ impl SavedWorkload {
             (Verdict::Passed, report.warnings.iter().map(ToString::to_string).collect())
         };
         lines.insert(0, exercised);
-        (verdict, with_plain_literals(&lines.join("\n")))
+        (verdict, with_plain_literals(lines.join("\n")))
     }
 
     /// Feeds the saved operations to a new workload, and applies the checks that end a run.

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::{Draw, NodeName, Rng};
 use splitbrain_core::wire::ErrorCode;
+use splitbrain_core::wire::user_json::{canonical, to_text};
 
 /// A service and its state.
 pub enum Service {
@@ -54,7 +55,7 @@ impl Service {
     pub fn answer(&mut self, client: NodeName, request: &Json) -> Json {
         match self {
             Self::LinearizableStore(values) => {
-                let key = request["key"].to_string();
+                let key = key_of(request);
                 let Some(effect) = effect(request, values.get(&key)) else { return not_supported(request) };
                 if let Some(value) = effect.written {
                     values.insert(key, value);
@@ -73,8 +74,12 @@ impl Service {
     }
 }
 
+fn key_of(request: &Json) -> String {
+    canonical(&request["key"]).to_string()
+}
+
 fn not_supported(request: &Json) -> Json {
-    let text = format!("this service knows no request of the type {}", request["type"]);
+    let text = format!("this service knows no request of the type {}", to_text(&request["type"]));
     error(ErrorCode::NOT_SUPPORTED, &text)
 }
 
@@ -93,15 +98,19 @@ struct Effect {
 fn effect(request: &Json, value: Option<&Json>) -> Option<Effect> {
     let refused = |code, text: &str| Effect { answer: error(code, text), written: None };
     let done = |kind: &str, written: &Json| Effect { answer: json!({"type": kind}), written: Some(written.clone()) };
+    // Clojure takes any other value as true.
+    let may_create = !matches!(request["create_if_not_exists"], Json::Null | Json::Bool(false));
+    // Programs may match the texts of errors, so these are Maelstrom's.
     Some(match (request["type"].as_str(), value) {
         (Some("read"), Some(value)) => Effect { answer: json!({"type": "read_ok", "value": value}), written: None },
         (Some("write"), _) => done("write_ok", &request["value"]),
-        (Some("cas"), Some(value)) if *value == request["from"] => done("cas_ok", &request["to"]),
+        (Some("cas"), Some(value)) if canonical(value) == canonical(&request["from"]) => done("cas_ok", &request["to"]),
         (Some("cas"), Some(value)) => {
-            refused(ErrorCode::PRECONDITION_FAILED, &format!("the value is {value}, and not {}", request["from"]))
+            let text = format!("current value {} is not {}", to_text(value), to_text(&request["from"]));
+            refused(ErrorCode::PRECONDITION_FAILED, &text)
         }
-        (Some("cas"), None) if request["create_if_not_exists"] == true => done("cas_ok", &request["to"]),
-        (Some("read" | "cas"), None) => refused(ErrorCode::KEY_DOES_NOT_EXIST, "the key has no value"),
+        (Some("cas"), None) if may_create => done("cas_ok", &request["to"]),
+        (Some("read" | "cas"), None) => refused(ErrorCode::KEY_DOES_NOT_EXIST, "key does not exist"),
         _ => return None,
     })
 }
@@ -126,7 +135,7 @@ impl SequentialStore {
     }
 
     fn answer(&mut self, client: NodeName, request: &Json) -> Json {
-        let key = request["key"].to_string();
+        let key = key_of(request);
         let versions = self.values.entry(key).or_default();
         let seen = self.seen.get(&client).copied().unwrap_or(0);
         let least = seen.max(self.writes.saturating_sub(MAX_STALENESS_WRITES));
@@ -188,7 +197,7 @@ impl LastWriteWinsStore {
         // Maelstrom's store of this kind does not create keys by `cas`.
         let mut request = request.clone();
         request["create_if_not_exists"] = false.into();
-        let key = request["key"].to_string();
+        let key = key_of(&request);
         self.gossip(&key);
         let replica = &mut self.replicas[self.rng.index(REPLICAS)];
         let known = replica.get(&key);

@@ -133,7 +133,7 @@ impl Workload for Transactions {
         let asked = request["txn"].as_array().expect("a transaction is a list of steps");
         // A response repeats the steps of the request, and fills in what was read.
         let is_answer = |(asked, done): (&Json, &Json)| {
-            if asked[0] != done[0] || asked[1] != done[1] {
+            if done.as_array().map(Vec::len) != Some(3) || asked[0] != done[0] || asked[1] != done[1] {
                 return false;
             }
             let value = &done[2];

@@ -6,6 +6,7 @@ use serde_json::{Value as Json, json};
 use splitbrain_core::base::Rng;
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
+use splitbrain_core::wire::user_json;
 
 use crate::history::Call;
 use crate::workload::{Workload, WorkloadKind, WorkloadReport};
@@ -44,8 +45,9 @@ impl Workload for UniqueIds {
         let mut first: BTreeMap<String, &Call> = BTreeMap::new();
         // Ids must also differ from those that servers gave out to other requests.
         for operation in self.others.iter().chain(operations) {
-            let Some(id) = operation.answer().map(|answer| answer["id"].to_string()) else { continue };
-            if let Some(first) = first.get(&id) {
+            let Some(id) = operation.answer().map(|answer| &answer["id"]) else { continue };
+            let key = user_json::canonical(id).to_string();
+            if let Some(first) = first.get(&key) {
                 let one = first.asked();
                 let other = operation.asked();
                 let time = operation.begun.at;
@@ -54,7 +56,7 @@ impl Workload for UniqueIds {
                     .problems
                     .push(Problem::of([operation.event], text).against([first.event]).with_code(Code::DuplicateId));
             } else {
-                first.insert(id, operation);
+                first.insert(key, operation);
             }
         }
         report

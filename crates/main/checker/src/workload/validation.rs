@@ -1,6 +1,8 @@
 //! Checks that a response has the form that Maelstrom requires. Its workload decides whether the result is correct.
 
 use serde_json::Value as Json;
+use splitbrain_core::base::text::is_digits;
+use splitbrain_core::wire::user_json::literal_of;
 
 use crate::history::{CallOutcome, error_code, kind_of_body};
 use crate::workload::Workload;
@@ -25,6 +27,12 @@ pub fn outcome_of(
     Ok(CallOutcome::of_message(answer))
 }
 
+/// Returns whether a value is an integer of any size.
+pub(super) fn is_integer(value: &Json) -> bool {
+    let is_large = |text: &str| is_digits(text.trim_start_matches('-'));
+    value.is_i64() || value.is_u64() || literal_of(value).is_some_and(is_large)
+}
+
 /// Checks that a body is a valid response to a request, or a valid error.
 pub(super) fn check_validity(workload: &dyn Workload, request: &Json, answer: &Json) -> Result<(), InvalidResponse> {
     if answer["type"] == "error" {
@@ -38,6 +46,9 @@ pub(super) fn check_validity(workload: &dyn Workload, request: &Json, answer: &J
         return Err(InvalidResponse(format!("expected a response of type `{kind}_ok`, but got {answer}")));
     }
     let invalid = |reason: String| InvalidResponse(format!("{reason}; the response was {answer}"));
+    if answer.get("msg_id").is_some_and(|id| !is_integer(id)) {
+        return Err(invalid("the field `msg_id` must be an integer, or absent".to_owned()));
+    }
     let field = workload.result_field(request);
     // Our node protocol lets a server add the stamp of a write to these two responses.
     let is_stamp = |name: &str| name == "stamp" && ["read", "write"].contains(&kind);

@@ -124,7 +124,10 @@ fn obstacle(experiment: &Experiment, servers: Option<&[NodeName]>) -> Option<Che
 /// Returns how long a client waits for a response. Slow disks do not count, because a search does not know its later
 /// lines.
 fn request_timeout(experiment: &Experiment) -> Span {
-    Pace::timeout_for(experiment.settings(), experiment.settings().largest_link_delay)
+    match &experiment.workloads().running {
+        Some(run) if run.pace.is_timeout_stated => run.pace.timeout,
+        Some(_) | None => Pace::timeout_for(experiment.settings(), experiment.settings().largest_link_delay),
+    }
 }
 
 arguments! {

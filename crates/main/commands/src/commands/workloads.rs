@@ -12,12 +12,13 @@ use serde_json::Value as Json;
 use splitbrain_checker::consistency::ORDERED;
 use splitbrain_checker::history::{Call, CallOutcome, Moment};
 use splitbrain_checker::workload::{
-    ConsistencyModel, FIGURES, Figure, Topology, WORKLOADS, WorkloadKind, WorkloadOptions, number_above,
-    workload_of_request,
+    ConsistencyModel, FIGURES, Figure, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions, number_above,
+    outcome_of, workload_of_request,
 };
-use splitbrain_core::base::{NodeName, Span, limits};
+use splitbrain_core::base::{NodeKind, NodeName, Span, limits};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::WorkloadTag;
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, Servers, arguments,
@@ -47,6 +48,7 @@ arguments! {
         rate: Option<Decimal> => key_and_name("rate", "RATE"),
         time: Option<Duration> => key_and_name("time", "TIME"),
         clients: Option<Count> => key_and_name("clients", "CLIENTS"),
+        timeout: Option<Duration> => key_and_name("timeout", "TIMEOUT"),
         topology: Option<TopologyChoice> => key_and_name("topology", "TOPOLOGY"),
         model: Option<ConsistencyModelChoice> => key_and_name("model", "MODEL"),
         keys: Option<Count> => key_and_name("keys", "KEYS"),
@@ -114,7 +116,8 @@ impl Command for BeginWorkload {
             details: "The workload creates its own clients. The script continues while the workload runs, so `wait`, \
                       faults and other commands run concurrently with the requests. RATE is the number of requests per \
                       second (5 by default), TIME is the duration (10s by default), and CLIENTS is the number of \
-                      clients (one per server by default). If the script ends or reaches a `require` command before \
+                      clients (one per server by default). A client waits for a response for TIMEOUT (by default 5s, or \
+                      more for slow links and systems). If the script ends or reaches a `require` command before \
                       TIME has passed, the script waits for the workload to finish. Some workloads check the servers' \
                       final state. Their clients wait ten more seconds for the servers to settle, and then read that \
                       state. Then the verdict and the metrics are printed. TOPOLOGY is the topology that the broadcast \
@@ -197,7 +200,7 @@ impl BeginWorkload {
         experiment.note_tested_workload(self.name.name);
         workload.note_others(&experiment.workloads().other_calls);
         if let Some(introduction) = workload.introduction() {
-            introduce(experiment, &options.servers, &introduction)?;
+            introduce(experiment, &*workload, &options.servers, &introduction)?;
         }
         experiment.workloads_mut().started += 1;
         let tag = WorkloadTag {
@@ -235,7 +238,8 @@ impl BeginWorkload {
             rate: self.rate.unwrap_or(DEFAULT_RATE),
             clients: clients.clamp(1, limits::CLUSTER_CLIENTS as usize),
             time: self.time.unwrap_or(DEFAULT_TIME),
-            timeout: Pace::timeout_for(settings, settings.largest_delay()),
+            timeout: self.timeout.unwrap_or_else(|| Pace::timeout_for(settings, settings.largest_delay())),
+            is_timeout_stated: self.timeout.is_some(),
         }
     }
 
@@ -269,15 +273,32 @@ impl BeginWorkload {
 }
 
 /// Sends each server the request with which a workload begins, such as the topology.
-fn introduce(experiment: &mut Experiment, servers: &[NodeName], introduction: &Json) -> Result<(), RunError> {
+fn introduce(
+    experiment: &mut Experiment,
+    workload: &dyn Workload,
+    servers: &[NodeName],
+    introduction: &Json,
+) -> Result<(), RunError> {
+    let what = introduction["type"].as_str().unwrap_or_default();
     for &server in servers {
-        if ask(experiment, server, introduction)?.is_none() {
-            let what = introduction["type"].as_str().unwrap_or_default();
+        let Some(response) = ask(experiment, server, introduction)? else {
             let finding = experiment.describe(|| RunWarning::NoResponse(server, what.to_owned()).finding());
             // A dead or paused server gets the request when it runs again.
             let is_down = !experiment.cluster().is_running(server);
             experiment.report(finding.excused_if(is_down))?;
+            continue;
+        };
+        // An adapter need not know this request, but Maelstrom ends its test here.
+        if server.kind != NodeKind::Node {
+            continue;
         }
+        let problem = match outcome_of(workload, introduction, Some(response.clone())) {
+            Ok(CallOutcome::Answered(_)) => continue,
+            Ok(CallOutcome::Refused(_) | CallOutcome::Unknown) => format!("expected `{what}_ok`, but got {response}"),
+            Err(invalid) => invalid.to_string(),
+        };
+        let text = format!("{server} sent an invalid response to `{what}`: {problem}");
+        experiment.report(Finding::new(Code::WrongResponse, text))?;
     }
     Ok(())
 }
@@ -497,7 +518,7 @@ impl Command for CallServer {
             fields.remove("in_reply_to");
             fields.remove("msg_id");
         }
-        experiment.print(&answer.to_string())
+        experiment.print(&user_json::to_text(&answer))
     }
 
     fn facts(&self) -> CommandFacts<'_> {

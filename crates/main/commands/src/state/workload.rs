@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
 use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
-use splitbrain_core::base::{Draw, NodeName, Rng, Span, Time};
+use splitbrain_core::base::{Draw, Incarnation, NodeName, Rng, Span, Time};
 use splitbrain_core::gateway::{PATIENCE_FIELD, SERVER_FIELD};
 use splitbrain_core::trace::{Problem, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
@@ -93,6 +93,8 @@ pub struct WorkloadRun {
     pub command: Option<(usize, String)>,
     /// The first wrong answers, as far as they were not reported yet.
     pub wrong_answers: Vec<Problem>,
+    /// The indices in `operations` of the requests that had to succeed, and did not.
+    pub unserved: Vec<usize>,
     /// The number of wrong answers.
     pub wrong_count: u64,
     /// The number of messages between servers before the workload began.
@@ -170,6 +172,8 @@ struct PendingRequest {
     index: usize,
     msg_id: u64,
     deadline: Time,
+    /// The incarnation of the server, if the request must succeed and the server has run since it was sent.
+    owed_by: Option<Incarnation>,
 }
 
 /// The rate and the duration of a workload.
@@ -183,6 +187,8 @@ pub struct Pace {
     pub time: Span,
     /// How long a client waits for an answer.
     pub timeout: Span,
+    /// Whether the script has stated that time. Otherwise it follows the delays.
+    pub is_timeout_stated: bool,
 }
 
 impl Pace {
@@ -198,6 +204,11 @@ impl Pace {
         let average_us = 1_000_000_000_u64.checked_div(self.rate)?.max(1);
         Some(last + Span(rng.below(2 * average_us + 1)))
     }
+}
+
+/// Returns the incarnation of a server, unless it is dead or paused.
+fn running_incarnation(cluster: &SimulatedCluster, server: NodeName) -> Option<Incarnation> {
+    if cluster.is_running(server) { cluster.incarnation(server) } else { None }
 }
 
 /// The metrics of a workload that has ended.
@@ -244,6 +255,7 @@ impl WorkloadRun {
             until: now + pace.time,
             command: None,
             wrong_answers: Vec::new(),
+            unserved: Vec::new(),
             wrong_count: 0,
             earlier_messages: cluster.server_messages(),
             next,
@@ -470,7 +482,13 @@ impl WorkloadRun {
         }
         let mut has_acted = false;
         for client in 0..self.clients.len() {
-            let WorkloadClient { name, console, .. } = &mut self.clients[client];
+            let WorkloadClient { name, server, console, pending, .. } = &mut self.clients[client];
+            if let Some(pending) = pending
+                && pending.owed_by.is_some()
+                && pending.owed_by != running_incarnation(cluster, *server)
+            {
+                pending.owed_by = None;
+            }
             if let Some(console) = console {
                 console.follow_program(cluster, *name);
             }
@@ -496,7 +514,7 @@ impl WorkloadRun {
         let has_lost_console = console.as_ref().is_some_and(|console| !console.is_busy());
         // An answer that arrives after the timeout is ignored.
         let Some(pending) = &self.clients[client].pending else { return false };
-        let PendingRequest { index, msg_id, deadline } = *pending;
+        let PendingRequest { index, msg_id, deadline, owed_by } = *pending;
         let WorkloadClient { name, server, .. } = self.clients[client];
         // A response that left the server before its crash is awaited, because it may acknowledge a write that was lost.
         let is_late = deadline <= now
@@ -507,6 +525,9 @@ impl WorkloadRun {
             return false;
         }
         self.end_request(cluster, client, index, answer);
+        if owed_by.is_some() && self.operations[index].succeeded().is_none() {
+            self.unserved.push(index);
+        }
         true
     }
 
@@ -634,7 +655,10 @@ impl WorkloadRun {
         asking.requests += 1;
         asking.last_request = Some(index);
         let msg_id = asking.requests;
-        asking.pending = Some(PendingRequest { index, msg_id, deadline: begun.at + timeout });
+        // A probe does not wait for the whole timeout, and an adapter may fail on its own.
+        let is_owed = self.workload.must_serve_all() && purpose != RequestPurpose::Probe && !self.has_adapters;
+        let owed_by = if is_owed { running_incarnation(cluster, asking.server) } else { None };
+        asking.pending = Some(PendingRequest { index, msg_id, deadline: begun.at + timeout, owed_by });
         let name = asking.name;
         let server = asking.server;
         let mut body = request.clone();

@@ -15,6 +15,7 @@ use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
 use splitbrain_core::machine::Payload;
 use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::supervisor::{PausedThread, SpinLoop};
+use splitbrain_core::wire::user_json;
 use splitbrain_logs::exception_in_file;
 
 use crate::protocol_error::Quoted;
@@ -239,7 +240,7 @@ impl Conduct {
             return;
         }
         let Some(request) = unanswered.get(last_id) else { return };
-        let quoted = |json: &Json| Quoted::new(json.to_string().as_bytes());
+        let quoted = |json: &Json| Quoted::new(user_json::to_text(json).as_bytes());
         let defect = match body.get("in_reply_to") {
             Some(id) => format!("with `in_reply_to` {}", quoted(id)),
             None => "without `in_reply_to`".to_owned(),

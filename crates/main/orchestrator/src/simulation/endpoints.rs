@@ -11,6 +11,7 @@ use splitbrain_checker::workload::Service;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{Event, MessageEnd, MessageName, WorkloadTag};
+use splitbrain_core::wire::user_json;
 
 use crate::node_spec::NodeSpec;
 use crate::protocol_error::{LineProblem, Quoted};
@@ -83,7 +84,7 @@ impl SimulatedCluster {
         body: &Json,
         workload: Option<&WorkloadTag>,
     ) -> Result<(), RunError> {
-        let payload = Payload::text(body["type"].as_str().unwrap_or_default(), &body.to_string());
+        let payload = Payload::text(body["type"].as_str().unwrap_or_default(), &user_json::to_text(body));
         let number = self.next_message_number();
         let message = MessageName { number, from: client, to: server, kind: payload.kind() };
         self.record_outside(message, &payload, MessageEnd::Departure, workload)?;
@@ -115,7 +116,7 @@ impl SimulatedCluster {
 
     pub(super) fn arrive_at_console(&mut self, message: MessageName<'_>, payload: &Payload) -> Result<(), RunError> {
         let text = self.record_outside(message, payload, MessageEnd::Arrival, None)?;
-        let body = serde_json::from_slice(&text).expect("a caller sends JSON");
+        let body = user_json::parse_bytes(&text).expect("a caller sends JSON");
         self.endpoints.console_requests.push(RequestAtConsole { caller: message.from, node: message.to, body });
         Ok(())
     }
@@ -132,8 +133,8 @@ impl SimulatedCluster {
     pub(super) fn arrive_at_endpoint(&mut self, message: MessageName<'_>, payload: &Payload) -> Result<(), RunError> {
         let MessageName { from, to, .. } = message;
         let text = self.record_outside(message, payload, MessageEnd::Arrival, None)?;
-        // The body was checked to be JSON, but it may have a number or a text that cannot be represented here.
-        let body: Json = serde_json::from_slice(&text).map_err(|error| {
+        // The body was checked to be JSON, but it may be nested too deeply.
+        let body = user_json::parse_bytes(&text).map_err(|error| {
             let reason = format!("cannot parse the body: {}", LineProblem::in_json_terms(&error.to_string()));
             self.node_failure(from, LineProblem::Malformed(reason).of(Quoted::new(&text)))
         })?;
@@ -145,9 +146,8 @@ impl SimulatedCluster {
         let seed = self.seed;
         let service = self.endpoints.services.entry(to).or_insert_with(|| Service::named(to, seed));
         let mut answer = service.answer(from, &body);
-        // A message without an id is no request, so nobody waits for the answer.
-        let Some(id) = body.get("msg_id") else { return Ok(()) };
-        answer["in_reply_to"] = id.clone();
+        // As in Maelstrom, a request without an id gets a response too.
+        answer["in_reply_to"] = body["msg_id"].clone();
         self.call(to, from, &answer, None)
     }
 

@@ -7,6 +7,7 @@ use splitbrain_core::store::Operation;
 use splitbrain_core::wire::Request;
 use splitbrain_core::wire::drive::{DriveRequest, DriveResponse};
 use splitbrain_core::wire::supervisor::{StatePart, SupervisorOrder};
+use splitbrain_core::wire::user_json;
 use splitbrain_protocols::node::StepInput;
 
 use crate::hosts::{CommandKind, CommandResult, NodeCommand};
@@ -74,7 +75,7 @@ impl SimulatedCluster {
     /// Takes the response to such a question if it has arrived, and drops the responses to earlier ones.
     pub fn take_inspection(&mut self, name: NodeName, number: u64) -> Option<Json> {
         let bodies = std::mem::take(&mut self.node(name).supervisor()?.inspections);
-        let mut responses = bodies.iter().filter_map(|body| serde_json::from_str::<Json>(body).ok());
+        let mut responses = bodies.iter().filter_map(|body| user_json::parse(body).ok());
         responses.find(|response| response["in_reply_to"] == number)
     }
 

@@ -7,7 +7,7 @@
 use nix::poll::PollFd;
 use splitbrain_core::base::{NodeName, Time, limits};
 use splitbrain_core::machine::AnyInput;
-use splitbrain_core::wire::envelope::{FIRST_CLIENT, StepHeader, write_line};
+use splitbrain_core::wire::envelope::{FIRST_CLIENT, StepHeader, write_maelstrom_line};
 use splitbrain_orchestrator::{
     Host, HostedProcess, LineProblem, ProgramOutput, ProtocolError, Quoted, Runtime, Startup, WallClock,
     WallClockProgram,
@@ -138,11 +138,13 @@ impl Host for MaelstromHost {
                 self.unanswered_init = Some(init.msg_id);
                 self.pipes.begin_init(Runtime::RealTime);
                 let body = maelstrom_init(init);
-                write_line(&mut line, FIRST_CLIENT, self.name, |out| out.extend_from_slice(body.as_bytes()));
+                write_maelstrom_line(&mut line, header.step, FIRST_CLIENT, self.name, |out| {
+                    out.extend_from_slice(body.as_bytes());
+                });
                 self.send(&line)
             }
             StepInput::Input(AnyInput::Message { from, payload }) => {
-                write_line(&mut line, from, self.name, |out| payload.encode(out));
+                write_maelstrom_line(&mut line, header.step, from, self.name, |out| payload.encode(out));
                 if self.unanswered_init.is_some() && from.service().is_none() {
                     self.early.append(&mut line);
                     return Ok(());

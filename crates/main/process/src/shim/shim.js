@@ -148,9 +148,9 @@ function takeOver(ofNodes, handed) {
     } else if (source === 'master') {
       // A strict program dies of any other field.
       const { type, msg_id, node_id, node_ids } = JSON.parse(body);
-      if (type === 'init') deliver(`${ends},"body":${JSON.stringify({ type, msg_id, node_id, node_ids })}}\n`);
+      if (type === 'init') deliver(`${ends},"id":${step},"body":${JSON.stringify({ type, msg_id, node_id, node_ids })}}\n`);
     } else if (source !== 'disk') {
-      deliver(`${ends},"body":${body}}\n`);
+      deliver(`${ends},"id":${step},"body":${body}}\n`);
     }
     return true;
   }

@@ -155,9 +155,9 @@ def take_over(folder):
             if order["type"] == "init":
                 # A strict program dies of any other field.
                 fields = {field: order[field] for field in ("type", "msg_id", "node_id", "node_ids")}
-                give(ends + b',"body":' + json.dumps(fields).encode() + b"}\n")
+                give(ends + b',"id":' + step + b',"body":' + json.dumps(fields).encode() + b"}\n")
         elif source != b"disk":
-            give(ends + rest + b"\n")
+            give(ends + b',"id":' + step + rest + b"\n")
         return True
 
     def begin_anew(offer):

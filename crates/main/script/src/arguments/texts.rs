@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 use splitbrain_core::base::OutsideService;
 use splitbrain_core::base::limits::LITERAL_DEPTH;
 use splitbrain_core::store::Value;
 use splitbrain_core::store::literal::LiteralError;
+use splitbrain_core::wire::user_json;
 
 use crate::arguments::kind::{ReadValue, parameter_kinds};
 use crate::arguments::reader::ArgumentReader;
@@ -91,8 +93,8 @@ impl ArgumentReader<'_> {
         let start = word.range.start;
         let rest = &self.line.text[start..];
         // The iterator parses one JSON value and knows where it ends, though more text follows.
-        let mut objects = serde_json::Deserializer::from_str(rest).into_iter::<Json>();
-        let read = objects.next();
+        let mut objects = serde_json::Deserializer::from_str(rest).into_iter::<&RawValue>();
+        let read = objects.next().map(|object| user_json::parse(object?.get()));
         let length = objects.byte_offset();
         let expected = match read {
             Some(Ok(object)) if object["type"].is_string() => {

@@ -9,6 +9,7 @@ use std::fmt;
 use serde_json::json;
 use splitbrain_core::base::{NodeKind, NodeName, Time};
 use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorCode, Request, Response};
 use splitbrain_orchestrator::{RunError, SystemPart};
 
@@ -195,9 +196,10 @@ fn result_of(completion: Completion) -> Result<Option<Value>, ReadError> {
 }
 
 fn result_of_response(body: &serde_json::Value, key: &Value, msg_id: u64) -> Result<Option<Value>, ReadError> {
-    let response = Response::decode(body["type"].as_str().unwrap_or_default(), &body.to_string()).and_then(Result::ok);
+    let text = user_json::to_text(body);
+    let response = Response::decode(body["type"].as_str().unwrap_or_default(), &text).and_then(Result::ok);
     match response.and_then(|response| response.completion(&Operation::Get { key: key.clone() }, msg_id)) {
         Some(completion) => result_of(completion),
-        None => Err(ReadError { code: ErrorCode::CRASH, text: format!("the response does not fit: {body}") }),
+        None => Err(ReadError { code: ErrorCode::CRASH, text: format!("the response does not fit: {text}") }),
     }
 }

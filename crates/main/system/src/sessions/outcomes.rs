@@ -2,6 +2,7 @@
 
 use serde_json::Value as Json;
 use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, Response};
 use splitbrain_script::OutputPattern;
 
@@ -26,7 +27,8 @@ impl AttemptEnd {
     /// Reads a response. `refusal` is the option `refused` of `run`.
     pub fn of_response(body: &Json, operation: &Operation, refusal: Option<&str>, in_reply_to: u64) -> Self {
         let kind = body["type"].as_str().unwrap_or_default();
-        let response = Response::decode(kind, &body.to_string()).and_then(Result::ok);
+        let text = user_json::to_text(body);
+        let response = Response::decode(kind, &text).and_then(Result::ok);
         match response.and_then(|response| response.completion(operation, in_reply_to)) {
             Some(Completion::Ok(mut ok)) => {
                 // A driver may return the text `1` as a number.
@@ -34,7 +36,7 @@ impl AttemptEnd {
                 Self::Answered(Completion::Ok(ok))
             }
             Some(Completion::Error(error)) => Self::of_error(error, operation, refusal),
-            None => Self::Unknown(format!("its response does not fit the request: {body}")),
+            None => Self::Unknown(format!("its response does not fit the request: {text}")),
         }
     }
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Map, Value as Json};
+use serde_json::Value as Json;
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::ServerRole;
+use splitbrain_core::wire::user_json;
 use splitbrain_orchestrator::ShownBlock;
 
 use crate::inspection::quoted;
@@ -32,11 +33,11 @@ pub struct SampledRole {
 impl Reply {
     pub fn into_store(self) -> Result<Vec<(Value, Value)>, String> {
         let store: Vec<_> = match self {
-            Self::Output(output) => match serde_json::from_str::<Map<String, Json>>(&output) {
-                Ok(object) => {
-                    object.iter().map(|(key, value)| (Value::text(key), Value::text(&text_of(value)))).collect()
+            Self::Output(output) => match user_json::parse(&output) {
+                Ok(Json::Object(fields)) => {
+                    fields.into_iter().map(|(key, value)| (value_of(&key.into()), value_of(&value))).collect()
                 }
-                Err(_) => entry_lines(&output).map(entry_in).collect(),
+                Ok(_) | Err(_) => entry_lines(&output).map(entry_in).collect(),
             },
             Self::Entries(entries) => entries.iter().map(|fields| key_and_value(fields)).collect(),
             Self::Body(body) => list_in(&body, "store")?.iter().map(pair_of).collect::<Result<_, _>>()?,
@@ -54,7 +55,9 @@ impl Reply {
         let texts: Vec<_> = match self {
             Self::Output(output) => entry_lines(&output).map(|line| line.trim().to_owned()).collect(),
             Self::Entries(entries) => entries.iter().map(|fields| fields.join(" ").trim().to_owned()).collect(),
-            Self::Body(body) => list_in(&body, "chain")?.iter().map(text_of).collect(),
+            Self::Body(body) => {
+                list_in(&body, "chain")?.iter().map(|block| user_json::as_text(block).into_owned()).collect()
+            }
         };
         Ok(texts.into_iter().map(ShownBlock::Text).collect())
     }
@@ -112,13 +115,15 @@ fn list_in<'b>(body: &'b Json, field: &str) -> Result<&'b [Json], String> {
 
 fn pair_of(entry: &Json) -> Result<(Value, Value), String> {
     match entry.as_array().map(Vec::as_slice) {
-        Some([key, value]) => Ok((Value::text(&text_of(key)), Value::text(&text_of(value)))),
-        _ => Err(format!("its `store` has the entry {}, which is not [KEY, VALUE]", quoted(&entry.to_string()))),
+        Some([key, value]) => Ok((value_of(key), value_of(value))),
+        _ => {
+            Err(format!("its `store` has the entry {}, which is not [KEY, VALUE]", quoted(&user_json::to_text(entry))))
+        }
     }
 }
 
-fn text_of(value: &Json) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+fn value_of(json: &Json) -> Value {
+    Value::text(&user_json::as_text(json))
 }
 
 #[cfg(test)]

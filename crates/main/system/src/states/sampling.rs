@@ -7,6 +7,7 @@ use splitbrain_core::gateway::Access;
 use splitbrain_core::wire::ErrorCode;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::supervisor::StatePart;
+use splitbrain_core::wire::user_json;
 use splitbrain_logs::last_output;
 use splitbrain_orchestrator::{CommandKind, ConsoleLine, PartSource, RunError, SystemPart};
 use splitbrain_script::OutputPattern;
@@ -271,7 +272,8 @@ fn answer_in_body(body: serde_json::Value) -> Answer {
     if body["type"] == "inspect_ok" {
         return Ok(Reply::Body(body));
     }
-    let error = body["text"].as_str().filter(|text| !text.is_empty()).map_or_else(|| body.to_string(), str::to_owned);
+    let error =
+        body["text"].as_str().filter(|text| !text.is_empty()).map_or_else(|| user_json::to_text(&body), str::to_owned);
     Err(format!("the response to `inspect` was: {}", quoted(&error)))
 }
 

@@ -189,6 +189,10 @@ codes! {
         PollGoesBack = "poll-goes-back",
         /// A poll has left out a message.
         PollSkips = "poll-skips",
+        /// A client's message has got an earlier offset than its previous one.
+        SendGoesBack = "send-goes-back",
+        /// A poll has returned a message that was rejected.
+        RejectedMessagePolled = "rejected-message-polled",
         /// Transactions show an anomaly that their isolation level forbids.
         TransactionAnomaly = "transaction-anomaly",
         /// No server was available for the requests of a workload.

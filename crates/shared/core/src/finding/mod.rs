@@ -13,6 +13,7 @@ mod decision;
 
 use std::fmt;
 
+use crate::wire::user_json::with_plain_literals;
 use serde::{Deserialize, Serialize};
 
 pub use codes::{Code, CodeInfo, FindingSource};
@@ -82,7 +83,7 @@ pub enum GapKind {
 impl Finding {
     /// Creates a finding without a line, on which nothing relies yet. Lines of `text` after the first are its evidence.
     pub fn new(code: Code, text: impl Into<String>) -> Self {
-        let text = text.into();
+        let text = with_plain_literals(text.into());
         let (message, evidence) = text.split_once('\n').unwrap_or((&text, ""));
         Self {
             code,

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::trace::event::FieldVisitor;
 use crate::wire::json::{write_json, write_name};
+use crate::wire::user_json;
 
 /// A line that is being written. Fields keep the order in which they are added.
 #[derive(Debug, Default)]
@@ -25,6 +26,13 @@ impl JsonLine {
     pub fn field(&mut self, name: &str, value: impl Serialize) -> &mut Self {
         self.name(name);
         write_json(&mut self.bytes, &value);
+        self
+    }
+
+    /// Adds a field whose value comes from [`user_json::parse`].
+    pub fn user_json(&mut self, name: &str, value: &serde_json::Value) -> &mut Self {
+        self.name(name);
+        self.bytes.extend_from_slice(user_json::to_text(value).as_bytes());
         self
     }
 

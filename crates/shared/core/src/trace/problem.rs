@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::{NodeName, Time};
 use crate::finding::Code;
 use crate::trace::FailureKind;
+use crate::wire::user_json::with_plain_literals;
 
 /// One thing that a check has found wrong.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,7 +48,7 @@ impl Problem {
 
     /// Returns a problem that consists in the answers to these calls.
     pub fn of(wrong: impl IntoIterator<Item = u64>, text: String) -> Self {
-        Self { text, wrong: wrong.into_iter().collect(), ..Self::default() }
+        Self { wrong: wrong.into_iter().collect(), ..Self::from(text) }
     }
 
     /// Sets the code.
@@ -73,7 +74,7 @@ impl Problem {
 /// A problem that names no call.
 impl From<String> for Problem {
     fn from(text: String) -> Self {
-        Self { text, ..Self::default() }
+        Self { text: with_plain_literals(text), ..Self::default() }
     }
 }
 

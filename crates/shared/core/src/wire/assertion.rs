@@ -10,6 +10,7 @@ use serde_json::value::RawValue;
 
 use crate::base::beginning;
 use crate::wire::printed::on_one_line;
+use crate::wire::user_json;
 
 /// The file to which a supervised program appends its assertions. It exists only in the supervisor.
 pub const ASSERTIONS_FILE: &str = "/sys/antithesis/sdk.jsonl";
@@ -211,8 +212,8 @@ impl SdkAssertion {
     /// Returns the details as one line of bounded length, unless they are empty.
     fn compact_details(&self) -> Option<String> {
         let raw = self.details.as_ref()?.get();
-        let compact = match serde_json::from_str::<Json>(raw) {
-            Ok(json) => json.to_string(),
+        let compact = match user_json::parse(raw) {
+            Ok(json) => user_json::to_text(&json),
             Err(_) => raw.to_owned(),
         };
         if compact == "{}" {

@@ -106,6 +106,15 @@ pub fn kind_of(body: &str) -> serde_json::Result<Cow<'_, str>> {
     Ok(kind)
 }
 
+/// What stands for the `type` of a body that has none. The nodes of a Maelstrom program may send each other any object.
+pub const UNTYPED: &str = "untyped";
+
+/// Returns the `type` of a body, or [`UNTYPED`].
+#[must_use]
+pub fn kind_or_untyped(body: &str) -> Cow<'_, str> {
+    kind_of(body).unwrap_or(Cow::Borrowed(UNTYPED))
+}
+
 /// The search for the name of the field that requests an answer.
 static MSG_ID: LazyLock<memmem::Finder<'static>> = LazyLock::new(|| memmem::Finder::new("\"msg_id\""));
 
@@ -300,6 +309,20 @@ pub fn write_line<'a>(
     body: impl FnOnce(&mut Vec<u8>),
 ) {
     write_addresses(line, src.into(), dest.into());
+    write_body(line, body);
+}
+
+/// Appends a line for a Maelstrom program. `id` differs in all lines that its process gets.
+pub fn write_maelstrom_line<'a>(
+    line: &mut Vec<u8>,
+    id: u64,
+    src: impl Into<Address<'a>>,
+    dest: NodeName,
+    body: impl FnOnce(&mut Vec<u8>),
+) {
+    write_addresses(line, src.into(), dest.into());
+    line.extend_from_slice(br#","id":"#);
+    line.extend_from_slice(itoa::Buffer::new().format(id).as_bytes());
     write_body(line, body);
 }
 

@@ -31,7 +31,7 @@ impl Supervisor {
         for message in messages {
             let BacklogMessage { src, body } = &message;
             if self.network.is_none() {
-                self.feed_message(src, node, body);
+                self.streams.feed_message(src, node, body);
                 self.collect_edges();
             } else if !self.receive_packet_early(src, body)? {
                 continue;

@@ -24,6 +24,7 @@ use splitbrain_core::wire::assertion::SDK_BANNER;
 use splitbrain_core::wire::envelope::GiveUp;
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::supervisor::{NOT_STARTED, output_files};
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Response};
 use splitbrain_logs::last_output;
 
@@ -113,7 +114,7 @@ struct ReplyBody {
 
 impl AdapterRequest {
     fn line_with(&self, body: &Json) -> String {
-        format!("{}\n", json!({"src": self.client, "dest": self.server, "body": body}))
+        user_json::to_text(&json!({"src": self.client, "dest": self.server, "body": body})) + "\n"
     }
 }
 
@@ -125,7 +126,7 @@ impl Adapters {
 
     /// Parses a message to `node`. Returns `None` unless it is a new request.
     pub fn accept(&mut self, client: &str, node: &str, body: &str) -> Option<AdapterRequest> {
-        let mut body: Json = serde_json::from_str(body).ok()?;
+        let mut body = user_json::parse(body).ok()?;
         let msg_id = body["msg_id"].as_u64()?;
         let last_id = self.last_ids.entry(client.to_owned()).or_insert(INIT_ID);
         if msg_id <= *last_id {

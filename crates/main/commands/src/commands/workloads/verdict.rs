@@ -9,7 +9,7 @@ use splitbrain_checker::workload::{
     NO_ACKNOWLEDGED_WRITE, NO_SUCCESSFUL_READ, WorkloadReport, WriteEvidence, common_figures, has_only_failed_reads,
     what_never_succeeded,
 };
-use splitbrain_core::base::{NodeName, beginning, counted, limits};
+use splitbrain_core::base::{NodeKind, NodeName, beginning, counted, limits};
 use splitbrain_core::finding::{Code, Finding, GapKind, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::ErrorCode;
@@ -42,6 +42,9 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     // The reasons that follow only say that too few requests succeeded.
     let is_inconclusive = !report.unknown.is_empty();
     let mut gaps = check_liveness(experiment, &run, &mut report);
+    if report.problems.is_empty() {
+        report.problems.extend(describe_unserved(&run));
+    }
     add_possible_causes(experiment, &run, &mut report);
     let writes = WriteEvidence::of(&*run.workload, &run.operations, &others);
     if report.unknown.is_empty() && writes == WriteEvidence::NoneAcknowledged {
@@ -125,7 +128,8 @@ fn check_responses(experiment: &Experiment, run: &WorkloadRun) -> WorkloadReport
         let text = format!("{} invalid; the first is reported above", counted_answers(run.wrong_count));
         report.problems.insert(0, Problem::from(text).with_code(Code::WrongResponse));
     }
-    if is_silence_unproven(experiment, run) {
+    let has_excuse = |client: &WorkloadClient| server_excuse(experiment, run, client.server).is_some();
+    if is_silence_unproven(experiment, run) || run.clients.iter().all(has_excuse) {
         report.excuse_final_silence();
     }
     report
@@ -162,6 +166,11 @@ fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut Workl
     report.unknown.extend(unexplained.map(|(_, reason)| reason.clone()));
     let never = services.describe(|| what_never_succeeded(&run.operations));
     report.unknown.extend(never.in_outage);
+    // Maelstrom fails a test in which one kind of request never succeeds.
+    if run.servers().iter().all(|server| server.kind == NodeKind::Node) && !experiment.is_failure_explained() {
+        let reason = |kind| format!("no `{kind}` succeeded, although no fault had been injected");
+        report.unknown.extend(never.rare.iter().map(reason));
+    }
     if run.clients.iter().all(|client| is_excused(&client.server)) {
         report.unknown.extend(never.problems.into_iter().map(|problem| problem.text));
     } else if !never.problems.is_empty() {
@@ -203,6 +212,19 @@ fn unexcused_silence(experiment: &Experiment, run: &WorkloadRun, server: NodeNam
         text += &format!("; {line}");
     }
     Problem::of(unanswered, text).with_code(Code::StoppedResponding)
+}
+
+/// Describes the requests that had to succeed and did not, if there are any.
+fn describe_unserved(run: &WorkloadRun) -> Option<Problem> {
+    let first = &run.operations[*run.unserved.first()?];
+    let count = run.unserved.len();
+    let all = counted(run.operations.len() as u64, "request");
+    let text = format!(
+        "{count} of {all} got an error or no response from a running server; the first went to {} at {} s",
+        first.asked(),
+        first.begun.at
+    );
+    Some(Problem::of([first.event], text).with_code(Code::RequestsUnanswered).about(first.kind()))
 }
 
 /// Adds what may explain why a workload is invalid or undecided.

@@ -13,6 +13,7 @@ use splitbrain_core::http::BodyReader;
 use splitbrain_core::http_request::{BodyFormat, HttpRequest};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::ErrorCode;
+use splitbrain_core::wire::user_json;
 
 use super::client_commands::{ResultPatterns, compile, value_in};
 use super::conversation::{Conversation, Encoding, Failure, GatewayAnswer, Turn};
@@ -204,8 +205,7 @@ impl Selected<'_> {
     fn text(&self) -> Cow<'_, str> {
         match self {
             Self::Body(text) => Cow::Borrowed(text),
-            Self::Field(Json::String(text)) => Cow::Borrowed(text),
-            Self::Field(other) => Cow::Owned(other.to_string()),
+            Self::Field(json) => user_json::as_text(json),
         }
     }
 }
@@ -213,15 +213,16 @@ impl Selected<'_> {
 /// Returns what a command would print. Each element of a JSON array gets a line, as each block of a chain must.
 fn output_of(selected: &Selected<'_>) -> String {
     let text = selected.text();
-    match serde_json::from_str::<Vec<Json>>(&text) {
-        Ok(elements) => elements.into_iter().map(|it| Selected::Field(it).text().replace('\n', "\\n") + "\n").collect(),
-        Err(_) => text.into_owned(),
+    match user_json::parse(&text) {
+        Ok(Json::Array(elements)) => {
+            elements.iter().map(|it| user_json::as_text(it).replace('\n', "\\n") + "\n").collect()
+        }
+        Ok(_) | Err(_) => text.into_owned(),
     }
 }
 
 fn field_in(body: &str, path: &str) -> Result<Json, Failure> {
-    let mut json: Json =
-        serde_json::from_str(body).map_err(|_| Failure::not_understood("is not JSON", body.as_bytes()))?;
+    let mut json = user_json::parse(body).map_err(|_| Failure::not_understood("is not JSON", body.as_bytes()))?;
     let pointer: String =
         path.split('.').map(|name| format!("/{}", name.replace('~', "~0").replace('/', "~1"))).collect();
     let field = json.pointer_mut(&pointer).map(Json::take);
