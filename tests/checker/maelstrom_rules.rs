@@ -12,7 +12,7 @@ type Case = (&'static str, i32, &'static str);
 fn assert_verdicts(workload: &str, cases: &[Case]) {
     let options = "maelstrom test --node-count 1 --concurrency 2 --time-limit 5 --rate 30 --deny-warnings";
     for (variant, code, text) in [("", 0, ": valid")].iter().chain(cases) {
-        let mut master = master_in(&repository_view());
+        let mut master = master_in(repository_view());
         master.args(options.split(' ')).args(["-w", workload, "--bin", "python3", "--"]);
         let output = Run::begin(master.args(["-S", "tests/maelstrom/rules.py", workload, variant]), "").end();
         let printed = golden(&output);

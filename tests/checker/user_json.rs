@@ -8,6 +8,9 @@ use test_needs::needs;
 use crate::support::binary::{Run, golden, master_in};
 use crate::support::project::Project;
 
+/// 2^70 + 1, which is short enough for a line of a report.
+const LARGE: &str = "1180591620717411303425";
+
 fn digits(rng: &mut Rng) -> String {
     let length = rng.one_of(&[1, 3, 16, 19, 20, 40]);
     (0..length).map(|index| if index == 0 { 1 + rng.below(9) } else { rng.below(10) }.to_string()).collect()
@@ -30,7 +33,8 @@ fn random_json(rng: &mut Rng) -> String {
 fn assert_unchanged(start: &str, fields: &str) {
     let project = Project::with_files(&[("verbatim.py", include_str!("../maelstrom/verbatim.py"))]);
     let mut rng = Rng::new(Draw::of(1).named(fields));
-    let values: Vec<_> = (0..60).map(|_| format!(r#"["<",{},">"]"#, random_json(&mut rng))).collect();
+    let mut values: Vec<_> = (0..60).map(|_| format!(r#"["<",{},">"]"#, random_json(&mut rng))).collect();
+    values.push(format!(r#"["<",{LARGE},">"]"#));
     let calls: String =
         values.iter().map(|value| format!("call 1 {{\"type\":\"echo\",{fields}\"echo\":{value}}}\n")).collect();
     let master =
@@ -43,6 +47,7 @@ fn assert_unchanged(start: &str, fields: &str) {
         assert!(printed.contains(&format!("{{\"echo\":{value},")), "{value}: {printed}");
         assert!(history.matches(value).count() >= 2, "{value}: {history}");
     }
+    assert!(report.contains(LARGE), "{report}");
     assert!(!report.contains('\u{ffff}') && !history.contains('\u{ffff}'), "{report}");
 }
 

@@ -71,13 +71,14 @@ pub struct MaelstromArguments {
     /// Comma-separated consistency models that transactions must satisfy.
     #[arg(long, value_name = "MODELS", value_delimiter = ',', value_parser = consistency_models())]
     pub consistency_models: Vec<String>,
-    /// Number of keys that the `txn-*` and `kafka` workloads use at any one time.
+    /// Number of keys that the `txn-*` and `kafka` workloads use at any one time [default: 10].
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub key_count: Option<u64>,
-    /// Maximum number of operations in a transaction.
+    /// Maximum number of operations in a transaction [default: 4].
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub max_txn_length: Option<u64>,
-    /// Maximum number of writes to one key. After that many writes, the workload uses a new key instead.
+    /// Maximum number of writes to one key. After that many writes, the workload uses a new key instead
+    /// [default: 16].
     #[arg(long, value_name = "N", value_parser = whole_number::<u64>(1..=100_000))]
     pub max_writes_per_key: Option<u64>,
     /// Fraction of requests that must succeed: a number from 0 to 1, or `total` to require that all requests succeed.

@@ -195,8 +195,8 @@ fn workload_line(arguments: &MaelstromArguments, server_count: usize) -> String 
 }
 
 fn idle_nemesis(fault: NemesisFault) -> Finding {
-    let nodes = if fault == NemesisFault::Partition { "more nodes and " } else { "" };
+    let nodes = if fault == NemesisFault::Partition { ", with at least two nodes" } else { "" };
     let name = fault.name();
-    let text = format!("no {name} occurs within the time limit; use {nodes}a lower --nemesis-interval");
+    let text = format!("no {name} occurs within the time limit; use a lower --nemesis-interval{nodes}");
     Finding::new(Code::NemesisIdle, text).about(name)
 }

@@ -365,7 +365,7 @@ impl Observer for History {
                 Ok(())
             }
             Event::Outside { message: MessageName { from, to, .. }, end, body, workload, .. } => {
-                // A body that cannot be parsed, because it is nested too deeply, becomes `null`, which answers no request.
+                // A body that exceeds the limits of the parser becomes `null`, which answers no request.
                 let read = || user_json::parse_bytes(body).unwrap_or_default();
                 let is_caller = |node: &NodeName| node.kind == NodeKind::Client && !self.client_nodes.contains(node);
                 match end {

@@ -8,6 +8,7 @@ use serde_json::{Value as Json, json};
 use splitbrain_core::base::{NodeName, Rng, Span};
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::{Exhibit, LostElement, Problem};
+use splitbrain_core::wire::user_json::canonical;
 use splitbrain_core::wording::RunWarning;
 
 use crate::history::{Call, Moment, kind_of_body};
@@ -132,7 +133,7 @@ impl Workload for Elements {
 
     fn note_others(&mut self, others: &[Call]) {
         let added = others.iter().filter(|operation| operation.kind() == self.names.add);
-        self.others = added.map(|operation| operation.body()[self.names.element].to_string()).collect();
+        self.others = added.map(|operation| canonical(&operation.body()[self.names.element]).to_string()).collect();
     }
 
     fn adopt(&mut self, operations: &[Call]) {
@@ -209,7 +210,7 @@ impl Elements {
         for found in returned.into_iter().flatten() {
             // An addition that began after the end of the read cannot explain it.
             let Some(index) = self.index_of(found).filter(|index| self.elements[*index].begun < ended.number) else {
-                let element = found.to_string();
+                let element = canonical(found).to_string();
                 if !self.others.contains(&element) {
                     self.unexpected.push(UnexpectedElement { event: read.event, server, element });
                 }

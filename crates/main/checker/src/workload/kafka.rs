@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Rng, counted, listed};
+use splitbrain_core::base::{NodeName, Rng, counted, listed};
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
 
@@ -22,13 +22,13 @@ pub(super) const KAFKA: WorkloadKind = WorkloadKind {
 const MAX_POLLED_LOGS: usize = 4;
 /// How many final polls a client makes, at most.
 const MAX_FINAL_POLLS: u32 = 1_000;
-/// How many of them may return nothing before the client has read all logs. Maelstrom makes about as many.
+/// How many of them in a row may return nothing before the client has read all logs. Maelstrom makes about as many.
 const MAX_FRUITLESS_POLLS: u32 = 50;
 
 struct Logs {
     keys: KeyPool,
     readers: BTreeMap<usize, Reader>,
-    /// The greatest acknowledged offset of each log.
+    /// The greatest offset that a response has named in each log.
     ends: BTreeMap<String, u64>,
 }
 
@@ -41,7 +41,7 @@ struct Reader {
     uncommitted: BTreeMap<String, u64>,
     /// Whether the last poll was answered with messages.
     has_more: bool,
-    /// How many final polls were repeated, because they had returned nothing.
+    /// How many final polls in a row have returned nothing.
     fruitless_polls: u32,
 }
 
@@ -69,6 +69,11 @@ impl Workload for Logs {
     }
 
     fn note_answer(&mut self, client: usize, request: &Json, answer: &Json) {
+        let sent = request["key"].as_str().zip(answer["offset"].as_u64());
+        for (key, offset) in messages(answer).map(|(key, offset, _)| (key, offset)).chain(sent) {
+            let end = self.ends.entry(key.to_owned()).or_default();
+            *end = offset.max(*end);
+        }
         let reader = self.readers.entry(client).or_default();
         match request["type"].as_str() {
             Some("list_committed_offsets") => {
@@ -83,12 +88,6 @@ impl Workload for Logs {
                     let next = reader.next.entry(key.to_owned()).or_default();
                     *next = (*next).max(offset.saturating_add(1));
                     reader.uncommitted.insert(key.to_owned(), *next - 1);
-                }
-            }
-            Some("send") => {
-                if let (Some(key), Some(offset)) = (request["key"].as_str(), answer["offset"].as_u64()) {
-                    let end = self.ends.entry(key.to_owned()).or_default();
-                    *end = offset.max(*end);
                 }
             }
             _ => {}
@@ -106,7 +105,9 @@ impl Workload for Logs {
             return None;
         }
         // Only a response with messages sets `has_more` again.
-        if !std::mem::replace(&mut reader.has_more, false) {
+        if std::mem::replace(&mut reader.has_more, false) {
+            reader.fruitless_polls = 0;
+        } else {
             // A server may return fewer messages than it has, and even none.
             let is_behind = self.ends.iter().any(|(key, end)| reader.next.get(key).is_some_and(|next| next <= end));
             if !is_behind || reader.fruitless_polls == MAX_FRUITLESS_POLLS {
@@ -171,9 +172,14 @@ impl Workload for Logs {
             let problem = Problem::from("messages were acknowledged, but no poll ever returned one".to_owned());
             report.problems.push(problem.with_code(Code::NothingPolled));
         } else if unobserved > 0 && operations.iter().any(|operation| operation.is_last) {
-            let messages = counted(unobserved as u64, "acknowledged message");
-            let problem = Problem::from(format!("the final polls failed before any poll had returned {messages}"));
-            report.problems.push(problem.with_code(Code::NoFinalResponse));
+            let unread = counted(unobserved as u64, "acknowledged message");
+            let has_more = |poll: &&Call| poll.answer().is_some_and(|answer| messages(answer).next().is_some());
+            if last_polls(operations).values().any(has_more) {
+                report.unknown.push(format!("{MAX_FINAL_POLLS} final polls were too few to return {unread}"));
+            } else {
+                let problem = Problem::from(format!("the final polls failed before any poll had returned {unread}"));
+                report.problems.push(problem.with_code(Code::NoFinalResponse));
+            }
         }
         report.figure("lost", Figure::count(lost));
         report.figure("unobserved", Figure::count(unobserved));
@@ -200,18 +206,9 @@ fn sent_message(call: &Call) -> Option<(&str, u64, &Json)> {
     Some((key, offset, &call.body()["msg"]))
 }
 
-/// Records the offsets that a final poll returned. An empty response shows that its logs were read to their ends.
-fn note_final_poll(request: &Json, answer: &Json, logs: &mut BTreeMap<String, Log>) {
-    for (key, offset, _) in messages(answer) {
-        logs.entry(key.to_owned()).or_default().last_read.insert(offset);
-    }
-    if messages(answer).next().is_none()
-        && let Some(polled) = request["offsets"].as_object()
-    {
-        for key in polled.keys() {
-            logs.entry(key.clone()).or_default().is_read_to_its_end = true;
-        }
-    }
+/// Returns the last of the final polls of each client.
+fn last_polls(operations: &[Call]) -> BTreeMap<NodeName, &Call> {
+    operations.iter().filter(|operation| operation.is_last).map(|poll| (poll.client, poll)).collect()
 }
 
 /// A log, and what the responses to clients show about it.
@@ -229,8 +226,8 @@ struct Log {
     read: BTreeSet<u64>,
     /// The offsets that final polls have returned, which begin at the start of the log.
     last_read: BTreeSet<u64>,
-    /// Whether a client made final polls until no message was left. Every `send` had ended by then, so what is missing
-    /// is lost.
+    /// Whether the last poll of a client has returned nothing. Every `send` had ended by then, and the client has asked
+    /// many times for what is missing, so that is lost.
     is_read_to_its_end: bool,
 }
 
@@ -248,27 +245,40 @@ impl Log {
                 } else {
                     log.read.insert(offset);
                 }
-                log.note_message(key, offset, message, operation.event, problems);
+                log.note_message(key, offset, message, operation, problems);
             }
             if operation.is_last {
-                note_final_poll(operation.body(), answer, &mut logs);
+                for (key, offset, _) in messages(answer) {
+                    logs.entry(key.to_owned()).or_default().last_read.insert(offset);
+                }
+            }
+        }
+        for poll in last_polls(operations).values() {
+            if poll.answer().is_some_and(|answer| messages(answer).next().is_none()) {
+                for (key, _) in poll.body()["offsets"].as_object().into_iter().flatten() {
+                    logs.entry(key.clone()).or_default().is_read_to_its_end = true;
+                }
             }
         }
         logs
     }
 
-    /// Records that the call of `event` saw a message at an offset, and reports any conflict with earlier calls.
-    fn note_message(&mut self, key: &str, offset: u64, message: &Json, event: u64, problems: &mut Vec<Problem>) {
+    /// Records that a call saw a message at an offset, and reports any conflict with earlier calls.
+    fn note_message(&mut self, key: &str, offset: u64, message: &Json, call: &Call, problems: &mut Vec<Problem>) {
+        let event = call.event;
+        let seen =
+            || format!("in the response of {} to {}'s {} at {}", call.asked(), call.client, call.kind(), call.begun.at);
         let first_call = *self.named_by.entry(offset).or_insert(event);
         let message = message.to_string();
         let known = self.messages.entry(offset).or_insert_with(|| message.clone());
         if *known != message {
-            let text = format!("offset {offset} of log {key} has conflicting messages: {known} and {message}");
+            let text =
+                format!("offset {offset} of log {key} has conflicting messages: {known} and {message}, {}", seen());
             problems.push(Problem::of([event], text).against([first_call]).with_code(Code::ConflictingMessages));
         }
         let first = *self.offsets.entry(message.clone()).or_insert(offset);
         if first != offset {
-            let text = format!("message {message} of log {key} has two offsets: {first} and {offset}");
+            let text = format!("message {message} of log {key} has two offsets: {first} and {offset}, {}", seen());
             problems
                 .push(Problem::of([event], text).against([self.named_by[&first]]).with_code(Code::DuplicateMessage));
         }
@@ -371,7 +381,7 @@ fn check_rejected_sends(operations: &[Call], logs: &BTreeMap<String, Log>, probl
 
 #[cfg(test)]
 mod tests {
-    use splitbrain_core::base::{NodeName, Time};
+    use splitbrain_core::base::Time;
 
     use super::*;
     use crate::history::Moment;
@@ -424,10 +434,11 @@ mod tests {
         let then = |last: &[Call]| gone(&[&before[..], last].concat());
         assert_eq!(then(&[poll(0, Some(&[0]), true), poll(1, Some(&[]), true)]), [1, 2]);
         assert_eq!(then(&[poll(0, Some(&[0, 1, 2]), true), poll(3, Some(&[]), true)]), NONE);
-        // A message that one server lacks and another one has is not lost.
+        // An empty response is no end if a later poll returns the messages.
         assert_eq!(then(&[poll(0, Some(&[]), true), poll(0, Some(&[0, 1, 2]), true), poll(3, None, true)]), NONE);
         // Without a response to the last poll it is unknown what is left.
         assert_eq!(then(&[poll(0, Some(&[0]), true), poll(1, None, true)]), NONE);
         assert_eq!(then(&[poll(0, None, true)]), NONE);
+        assert_eq!(then(&[poll(0, Some(&[]), true), poll(0, Some(&[0]), true)]), NONE);
     }
 }

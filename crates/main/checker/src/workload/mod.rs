@@ -234,7 +234,7 @@ impl Term {
     fn of(value: &Json) -> Self {
         match value.as_u64() {
             Some(number) => Self::Number(number),
-            None => Self::Other(user_json::to_text(value).into()),
+            None => Self::Other(user_json::to_text(&user_json::canonical(value)).into()),
         }
     }
 }

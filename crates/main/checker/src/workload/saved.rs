@@ -177,6 +177,11 @@ impl SavedWorkload {
             report.problems.extend(never.problems);
             report.unknown.extend(never.in_outage);
         }
+        if workload.must_serve_all() && self.operations.iter().any(|call| call.succeeded().is_none()) {
+            report
+                .unknown
+                .push("some did not succeed, and a history does not show whether their servers ran".to_owned());
+        }
         if WriteEvidence::of(workload, &self.operations, &self.others) == WriteEvidence::NoneAcknowledged {
             report.unknown.push(NO_ACKNOWLEDGED_WRITE.to_owned());
         }

@@ -16,6 +16,7 @@ use splitbrain_core::base::{NodeName, Span, counted};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::Death;
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_orchestrator::{PartSource, RunError, SystemPart};
@@ -289,7 +290,7 @@ impl Trial<'_> {
         {
             let response = ask(self.experiment, server, &request)?.unwrap_or_default();
             if response["type"] != expected["type"] || request["type"] == "read" && response["value"] != NUMBER_VALUE {
-                let found = if response.is_null() { "no response".to_owned() } else { response.to_string() };
+                let found = if response.is_null() { "no response".to_owned() } else { user_json::to_text(&response) };
                 let expected = format!("{expected}, because workloads use numbers as keys and values");
                 let may_pass = response["code"] == ErrorCode::KEY_DOES_NOT_EXIST.0;
                 return Ok(Err(Problem { may_pass, request: Some(request), ..Problem::new(None, found, &expected) }));

@@ -14,6 +14,7 @@ use splitbrain_core::base::{Draw, Incarnation, NodeName, Rng, Span, Time};
 use splitbrain_core::gateway::{PATIENCE_FIELD, SERVER_FIELD};
 use splitbrain_core::trace::{Problem, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
+use splitbrain_core::wire::user_json;
 use splitbrain_system::Settings;
 
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
@@ -539,7 +540,7 @@ impl WorkloadRun {
             && body["type"] == "error"
         {
             let text = body["text"].as_str();
-            error = Some(text.map_or_else(|| body.to_string(), str::to_owned));
+            error = Some(text.map_or_else(|| user_json::to_text(body), str::to_owned));
             // An adapter reports an unknown outcome even if its server has not responded at all.
             if self.has_adapters && matches!(error_code(body), Some(ErrorCode::CRASH | ErrorCode::NOT_UNDERSTOOD)) {
                 let request = self.operations[index].body().clone();

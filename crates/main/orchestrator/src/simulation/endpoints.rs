@@ -11,7 +11,7 @@ use splitbrain_checker::workload::Service;
 use splitbrain_core::base::NodeName;
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{Event, MessageEnd, MessageName, WorkloadTag};
-use splitbrain_core::wire::user_json;
+use splitbrain_core::wire::{ErrorCode, user_json};
 
 use crate::node_spec::NodeSpec;
 use crate::protocol_error::{LineProblem, Quoted};
@@ -133,7 +133,7 @@ impl SimulatedCluster {
     pub(super) fn arrive_at_endpoint(&mut self, message: MessageName<'_>, payload: &Payload) -> Result<(), RunError> {
         let MessageName { from, to, .. } = message;
         let text = self.record_outside(message, payload, MessageEnd::Arrival, None)?;
-        // The body was checked to be JSON, but it may be nested too deeply.
+        // The body was checked to be JSON, but it may exceed the limits of the parser.
         let body = user_json::parse_bytes(&text).map_err(|error| {
             let reason = format!("cannot parse the body: {}", LineProblem::in_json_terms(&error.to_string()));
             self.node_failure(from, LineProblem::Malformed(reason).of(Quoted::new(&text)))
@@ -146,7 +146,10 @@ impl SimulatedCluster {
         let seed = self.seed;
         let service = self.endpoints.services.entry(to).or_insert_with(|| Service::named(to, seed));
         let mut answer = service.answer(from, &body);
-        // As in Maelstrom, a request without an id gets a response too.
+        // As in Maelstrom, a request without an id gets a response too. But an error about an error could never end.
+        if body["msg_id"].is_null() && answer["code"] == ErrorCode::NOT_SUPPORTED.0 {
+            return Ok(());
+        }
         answer["in_reply_to"] = body["msg_id"].clone();
         self.call(to, from, &answer, None)
     }

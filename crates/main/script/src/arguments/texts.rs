@@ -97,7 +97,7 @@ impl ArgumentReader<'_> {
         let read = objects.next().map(|object| user_json::parse(object?.get()));
         let length = objects.byte_offset();
         let expected = match read {
-            Some(Ok(object)) if object["type"].is_string() => {
+            Some(Ok(object)) if object["type"].is_string() && user_json::literal_of(&object["type"]).is_none() => {
                 // The words after the object are parsed like those after any other argument.
                 self.words.at = start + length;
                 self.diagnostics.warnings.check_server_references(&rest[..length], &self.line, self.known);

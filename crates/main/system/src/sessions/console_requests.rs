@@ -8,6 +8,7 @@
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::{Incarnation, NodeName, Time};
 use splitbrain_core::store::Operation;
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorCode, Request};
 use splitbrain_orchestrator::{PartSource, RequestAtConsole, RunError, SystemPart};
 
@@ -82,7 +83,7 @@ impl System {
         // The caller has given up its earlier request.
         self.sessions.console_requests.retain(|open| open.caller != caller);
         let kind = body["type"].as_str().unwrap_or_default();
-        let request = Request::decode(kind, &body.to_string()).and_then(Result::ok);
+        let request = Request::decode(kind, &user_json::to_text(&body)).and_then(Result::ok);
         let Some(request) = request.filter(|request| self.offers(node, SystemPart::of(&request.operation()))) else {
             let mut refusal = error(ErrorCode::NOT_SUPPORTED, &format!("no `console` line describes this `{kind}`"));
             refusal["in_reply_to"] = body["msg_id"].clone();

@@ -23,7 +23,7 @@ const MAX_DEPTH: usize = 128;
 /// Parses JSON without changing any value.
 ///
 /// # Errors
-/// The text is not JSON, or is nested too deeply.
+/// The text is not JSON, is nested too deeply, or has half of a surrogate pair in the name of a field.
 pub fn parse(text: &str) -> serde_json::Result<Json> {
     match serde_json::from_str(text) {
         Ok(json) if is_exact(&json) => Ok(json),

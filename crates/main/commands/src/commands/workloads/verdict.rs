@@ -101,7 +101,8 @@ pub fn check_so_far(experiment: &mut Experiment) -> Result<(), RunError> {
     }
     run.workload.note_others(&others);
     let name = run.kind.name;
-    let problems = services.describe(|| run.workload.check(&run.operations).problems);
+    let mut problems = services.describe(|| run.workload.check(&run.operations).problems);
+    problems.extend(describe_unserved(run));
     if !problems.is_empty() {
         return experiment.conclude(name, describe_problems(name, problems));
     }

@@ -24,7 +24,7 @@ use splitbrain_core::finding::GapKind;
 use splitbrain_core::trace::{
     Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, Observer, OperationEvent, ScriptEvent,
 };
-use splitbrain_core::wire::{Completion, ErrorCode};
+use splitbrain_core::wire::{Completion, ErrorCode, user_json};
 use splitbrain_script::Nested;
 
 use crate::action::Action;
@@ -537,5 +537,5 @@ fn is_client(node: NodeName) -> bool {
 }
 
 fn parsed(body: &[u8]) -> Json {
-    serde_json::from_slice(body).unwrap_or_default()
+    user_json::parse_bytes(body).unwrap_or_default()
 }
