@@ -603,18 +603,19 @@ impl Reader {
         let (Some((from, to)), Some(body), Some(kind)) = (ends(line), line.body, &line.message_type) else {
             return Ok(());
         };
-        let fields = |name: &str| user_json::parse(body.get()).map(|body| body[name].as_u64());
+        // A body that exceeds the limits of the parser has ended the run, which must still be shown.
+        let content = user_json::parse(body.get()).unwrap_or_default();
+        let fields = |name: &str| content[name].as_u64();
         if line.kind == "sent" {
             let packet = shown_body(kind, body.get(), &mut self.calls, moment.at);
             self.send(line.message, new_message(moment, (from, to), kind, packet.as_deref().unwrap_or(body.get())));
             // The trace has no operations for clients that the master is itself, so their requests are shown as such.
             if !from.is_server()
                 && from.service().is_none()
-                && let Some(id) = fields("msg_id")?
+                && let Some(id) = fields("msg_id")
             {
                 let index = self.begin_operation(moment, from, parse_body(kind, body.get())?);
-                let request = user_json::parse(body.get())?;
-                let named = request[SERVER_FIELD].as_str().and_then(|name| name.parse().ok());
+                let named = content[SERVER_FIELD].as_str().and_then(|name| name.parse().ok());
                 self.diagram.operations[index].server = if to.is_server() { Some(to) } else { named.or(Some(to)) };
                 if let Some(WorkloadRequest { timeout }) = line.workload {
                     let deadline = timeout.map(|timeout| Time(moment.at.0.saturating_add(timeout.0)));
@@ -631,14 +632,14 @@ impl Reader {
         }
         let message = self.find(line.message, (from, to), kind, body.get());
         self.arrive(moment, message);
-        let answered = fields("in_reply_to")?;
+        let answered = fields("in_reply_to");
         if let Some(&(_, operation)) = self.requests.get(&to).filter(|(id, _)| Some(*id) == answered) {
             self.requests.remove(&to);
             let operation = &mut self.diagram.operations[operation];
             operation.ended = Some(moment);
             operation.answer = parse_body(kind, body.get())?.to_string();
             operation.brief_answer = answer_in_brief(kind, body.get())?;
-            let code = fields("code")?.and_then(|code| u32::try_from(code).ok()).map(ErrorCode);
+            let code = fields("code").and_then(|code| u32::try_from(code).ok()).map(ErrorCode);
             operation.outcome = if kind == "error" { outcome_of_error(code) } else { TimedOutcome::Succeeded };
         }
         Ok(())

@@ -12,6 +12,7 @@ use splitbrain_core::store::Operation;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::envelope::kind_of;
 use splitbrain_core::wire::supervisor::{CommandExit, StatePart, SupervisorEvent};
+use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
 use splitbrain_tcpip::SocketId;
 
@@ -72,9 +73,7 @@ pub(super) struct RequestMarks {
 impl RequestMarks {
     pub(super) fn of(body: &str) -> Self {
         // The requests of workloads are spared a second parse.
-        let has = |field| {
-            body.contains(field) && serde_json::from_str::<serde_json::Value>(body).is_ok_and(|it| it[field] == true)
-        };
+        let has = |field| body.contains(field) && user_json::parse(body).is_ok_and(|it| it[field] == true);
         Self { encoding: if has(TEXT_FIELD) { Encoding::Text } else { Encoding::Json }, is_local: has(LOCAL_FIELD) }
     }
 }
@@ -97,7 +96,7 @@ impl Network {
             None => format!("the gateway knows no `{kind}`"),
         };
         // Without a `msg_id` it is not a request, and no response is expected.
-        let msg_id = serde_json::from_str::<serde_json::Value>(body).ok()?["msg_id"].as_u64()?;
+        let msg_id = user_json::parse(body).ok()?["msg_id"].as_u64()?;
         let error = Response::Error(ErrorBody::new(msg_id, ErrorCode::NOT_SUPPORTED, reason));
         self.requests.responses.push((client.to_owned(), error));
         None

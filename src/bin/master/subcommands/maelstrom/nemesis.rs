@@ -50,7 +50,7 @@ fn script_lines(mut actions: Vec<Action>) -> String {
     lines
 }
 
-/// Random times, `interval` milliseconds apart on average, before `limit`.
+/// Random times, `interval` milliseconds apart on average, before `limit`. There is at least one.
 struct Schedule {
     rng: Rng,
     now: u64,
@@ -60,7 +60,12 @@ struct Schedule {
 
 impl Schedule {
     fn next_time(&mut self) -> Option<u64> {
+        let is_first = self.now == 0;
         self.now += 1 + self.rng.below(2 * self.interval);
+        // A test without its fault would be undecided.
+        if is_first && self.now >= self.limit {
+            self.now = 1 + self.rng.below(self.limit - 1);
+        }
         if self.now < self.limit { Some(self.now) } else { None }
     }
 
