@@ -29,14 +29,14 @@ fn random_json(rng: &mut Rng) -> String {
     }
 }
 
-/// Sends random values after `start`, with further `fields` in each request.
-fn assert_unchanged(start: &str, fields: &str) {
+/// Sends `server` random values after `start`, with further `fields` in each request.
+fn assert_unchanged(start: &str, server: &str, fields: &str) {
     let project = Project::with_files(&[("verbatim.py", include_str!("../maelstrom/verbatim.py"))]);
     let mut rng = Rng::new(Draw::of(1).named(fields));
     let mut values: Vec<_> = (0..60).map(|_| format!(r#"["<",{},">"]"#, random_json(&mut rng))).collect();
     values.push(format!(r#"["<",{LARGE},">"]"#));
     let calls: String =
-        values.iter().map(|value| format!("call 1 {{\"type\":\"echo\",{fields}\"echo\":{value}}}\n")).collect();
+        values.iter().map(|value| format!("call {server} {{\"type\":\"echo\",{fields}\"echo\":{value}}}\n")).collect();
     let master =
         |arguments: &[&str], script: &str| golden(&Run::begin(master_in(project.path()).args(arguments), script).end());
     let printed = master(&["--out", "run"], &format!("{start}\n{calls}"));
@@ -55,12 +55,16 @@ fn assert_unchanged(start: &str, fields: &str) {
 #[test]
 fn json_passes_through_messages_and_services() {
     for service in ["lin-kv", "seq-kv"] {
-        assert_unchanged("run \"python3 -S verbatim.py\"\nnodes 1", &format!("\"service\":\"{service}\","));
+        assert_unchanged("run \"python3 -S verbatim.py\"\nnodes 1", "n0", &format!("\"service\":\"{service}\","));
     }
 }
 
 #[needs(python3, ptrace)]
 #[test]
 fn json_passes_through_adapters() {
-    assert_unchanged("run \"sleep infinity\" network=ip adapter=\"python3 -S verbatim.py\"\ncluster servers=1", "");
+    assert_unchanged(
+        "run \"sleep infinity\" network=ip adapter=\"python3 -S verbatim.py\"\ncluster servers=1",
+        "s1",
+        "",
+    );
 }
