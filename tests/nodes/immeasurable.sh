@@ -1,4 +1,4 @@
-# Answers a caller with a number that no program can hold.
+# Answers a caller with a number that no float can hold.
 . tests/nodes/speak.sh
 begin
 take

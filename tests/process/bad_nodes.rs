@@ -13,7 +13,7 @@ use nix::sys::signal::{SigSet, SigmaskHow};
 use splitbrain_container::END;
 use test_needs::needs;
 
-use crate::support::binary::{Run, golden, kill};
+use crate::support::binary::{Run, golden, kill, stdout_of};
 use crate::support::messages::{assert_output, message};
 use crate::support::project::{Project, quoted};
 use crate::support::sampling::staggered;
@@ -210,9 +210,10 @@ fn unknown_message_to_a_client_is_reported() {
 }
 
 #[test]
-fn out_of_range_number_in_a_reply_is_reported() {
+fn a_number_beyond_floats_is_printed_unchanged() {
     let script = "joinServer 0\ncall 0 {\"type\":\"echo\"}\n";
-    assert_output!(Case { node: "immeasurable", script, ..Case::default() }.fails());
+    let output = Case { node: "immeasurable", script, ..Case::default() }.output();
+    assert_eq!(stdout_of(&output), "{\"type\":\"echo_ok\",\"value\":1e400}\n");
 }
 
 #[test]

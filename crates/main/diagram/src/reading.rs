@@ -11,7 +11,7 @@ use serde::Deserialize;
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use splitbrain_checker::history::error_code;
-use splitbrain_core::base::{NamedService, NodeName, Span, Time};
+use splitbrain_core::base::{NamedService, NodeName, Span, Time, user_json};
 use splitbrain_core::finding::Finding;
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store;
@@ -21,7 +21,6 @@ use splitbrain_core::wire::envelope::{
     CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of, kind_or_untyped,
 };
 use splitbrain_core::wire::program_disk::DiskCall;
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, StateChange, printed};
 use splitbrain_protocols::multi_paxos;
 use splitbrain_proxy::CallTracker;

@@ -8,8 +8,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
-use splitbrain_core::base::NodeName;
-use splitbrain_core::wire::user_json;
+use splitbrain_core::base::{NodeName, user_json};
 
 use crate::queue::MessageDue;
 

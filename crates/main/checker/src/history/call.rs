@@ -4,11 +4,11 @@ use std::borrow::Cow;
 
 use serde::Deserialize as _;
 use serde_json::Value as Json;
-use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::base::{NodeName, Time, user_json};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::WorkloadTag;
 use splitbrain_core::wire::control::InvokeOk;
-use splitbrain_core::wire::{Completion, ErrorCode, Stamp, user_json};
+use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
 
 /// A call: one request of a client, from its invocation to its end.
 #[derive(Clone, Debug, PartialEq)]

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
 use serde_json::Value as Json;
-use splitbrain_core::base::{NodeKind, NodeName, SystemError};
+use splitbrain_core::base::{NodeKind, NodeName, SystemError, user_json};
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::{
@@ -19,7 +19,6 @@ use splitbrain_core::trace::{
     Sink, WorkloadTag, packet_in_body,
 };
 use splitbrain_core::wire::control::InvokeOk;
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorCode};
 
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request, error_code};

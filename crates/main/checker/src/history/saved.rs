@@ -8,12 +8,11 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 use serde_json::value::RawValue;
-use splitbrain_core::base::{NodeName, Time};
+use splitbrain_core::base::{NodeName, Time, user_json};
 use splitbrain_core::finding::Finding;
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::WorkloadTag;
 use splitbrain_core::trace::json_error_reason;
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{ErrorCode, Stamp};
 
 use crate::history::call::{Answer, Call, CallOutcome, Moment, Request};

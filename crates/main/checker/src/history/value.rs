@@ -11,8 +11,8 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
+use splitbrain_core::base::user_json::{LITERAL_MARK, literal, literal_of};
 use splitbrain_core::base::{beginning, listed};
-use splitbrain_core::wire::user_json::{LITERAL_MARK, literal, literal_of};
 
 use crate::history::edn::{Edn, EdnError, Reader};
 use crate::history::token::{self, Scalar};

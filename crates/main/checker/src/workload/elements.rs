@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::user_json::canonical;
 use splitbrain_core::base::{NodeName, Rng, Span};
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::{Exhibit, LostElement, Problem};
-use splitbrain_core::wire::user_json::canonical;
 use splitbrain_core::wording::RunWarning;
 
 use crate::history::{Call, Moment, kind_of_body};

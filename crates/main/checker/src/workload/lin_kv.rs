@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 use splitbrain_core::base::Rng;
+use splitbrain_core::base::user_json::with_plain_literals;
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
-use splitbrain_core::wire::user_json::with_plain_literals;
 
 use crate::consistency::{Budget, Explanation, ModelName, explanation, impossible_answer, without_stale_reads};
 use crate::history::{Call, CallOutcome};

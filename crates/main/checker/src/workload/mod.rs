@@ -30,10 +30,9 @@ mod validation;
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
-use splitbrain_core::base::{NodeName, Rng};
+use splitbrain_core::base::{NodeName, Rng, user_json};
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wording::RunWarning;
 
 use crate::history::{Call, kind_of_body};

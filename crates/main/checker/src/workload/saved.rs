@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::user_json::with_plain_literals;
 use splitbrain_core::base::{NodeName, Span, Time, Verdict, counted};
 use splitbrain_core::trace::{Problem, WorkloadTag};
-use splitbrain_core::wire::user_json::with_plain_literals;
 
 use crate::consistency::ORDERED;
 use crate::history::{

@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
+use splitbrain_core::base::user_json::{canonical, to_text};
 use splitbrain_core::base::{Draw, NodeName, Rng};
 use splitbrain_core::wire::ErrorCode;
-use splitbrain_core::wire::user_json::{canonical, to_text};
 
 /// A service and its state.
 pub enum Service {

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::Rng;
+use splitbrain_core::base::{Rng, user_json};
 use splitbrain_core::finding::Code;
 use splitbrain_core::trace::Problem;
-use splitbrain_core::wire::user_json;
 
 use crate::history::Call;
 use crate::workload::{Workload, WorkloadKind, WorkloadReport};

@@ -2,7 +2,7 @@
 
 use serde_json::Value as Json;
 use splitbrain_core::base::text::is_digits;
-use splitbrain_core::wire::user_json::literal_of;
+use splitbrain_core::base::user_json::literal_of;
 
 use crate::history::{CallOutcome, error_code, kind_of_body};
 use crate::workload::Workload;

@@ -12,11 +12,10 @@ mod failover;
 use std::collections::BTreeMap;
 
 use serde_json::json;
-use splitbrain_core::base::{NodeName, Span, counted};
+use splitbrain_core::base::{NodeName, Span, counted, user_json};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::Death;
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_orchestrator::{PartSource, RunError, SystemPart};

@@ -15,10 +15,9 @@ use splitbrain_checker::workload::{
     ConsistencyModel, FIGURES, Figure, Topology, WORKLOADS, Workload, WorkloadKind, WorkloadOptions, number_above,
     outcome_of, workload_of_request,
 };
-use splitbrain_core::base::{NodeKind, NodeName, Span, limits};
+use splitbrain_core::base::{NodeKind, NodeName, Span, limits, user_json};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::trace::WorkloadTag;
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wording::{CommandFailure, RunWarning};
 use splitbrain_script::{
     Choice, Choices, CommandInfo, Count, Decimal, Duration, Object, Phase, Server, Servers, arguments,

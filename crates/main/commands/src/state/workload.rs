@@ -10,11 +10,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
 use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
-use splitbrain_core::base::{Draw, Incarnation, NodeName, Rng, Span, Time};
+use splitbrain_core::base::{ClockRate, Draw, Incarnation, NodeName, Rng, Span, Time, user_json};
 use splitbrain_core::gateway::{PATIENCE_FIELD, SERVER_FIELD};
 use splitbrain_core::trace::{Problem, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
-use splitbrain_core::wire::user_json;
 use splitbrain_system::Settings;
 
 use splitbrain_orchestrator::{RequestKinds, RunError, SimulatedCluster};
@@ -173,7 +172,7 @@ struct PendingRequest {
     index: usize,
     msg_id: u64,
     deadline: Time,
-    /// The incarnation of the server, if the request must succeed and the server has run since it was sent.
+    /// The incarnation of the server, if the request must succeed and nothing has disturbed the server since it was sent.
     owed_by: Option<Incarnation>,
 }
 
@@ -207,9 +206,11 @@ impl Pace {
     }
 }
 
-/// Returns the incarnation of a server, unless it is dead or paused.
-fn running_incarnation(cluster: &SimulatedCluster, server: NodeName) -> Option<Incarnation> {
-    if cluster.is_running(server) { cluster.incarnation(server) } else { None }
+/// Returns the incarnation of a server, unless it is dead or paused, or its timers are late.
+fn undisturbed_incarnation(cluster: &SimulatedCluster, server: NodeName) -> Option<Incarnation> {
+    let clock = cluster.clock_error(server)?;
+    let has_late_timers = clock.rate < ClockRate::TRUE || clock.timers_delayed_until > cluster.now();
+    if cluster.is_running(server) && !has_late_timers { cluster.incarnation(server) } else { None }
 }
 
 /// The metrics of a workload that has ended.
@@ -486,7 +487,7 @@ impl WorkloadRun {
             let WorkloadClient { name, server, console, pending, .. } = &mut self.clients[client];
             if let Some(pending) = pending
                 && pending.owed_by.is_some()
-                && pending.owed_by != running_incarnation(cluster, *server)
+                && pending.owed_by != undisturbed_incarnation(cluster, *server)
             {
                 pending.owed_by = None;
             }
@@ -658,7 +659,7 @@ impl WorkloadRun {
         let msg_id = asking.requests;
         // A probe does not wait for the whole timeout, and an adapter may fail on its own.
         let is_owed = self.workload.must_serve_all() && purpose != RequestPurpose::Probe && !self.has_adapters;
-        let owed_by = if is_owed { running_incarnation(cluster, asking.server) } else { None };
+        let owed_by = if is_owed { undisturbed_incarnation(cluster, asking.server) } else { None };
         asking.pending = Some(PendingRequest { index, msg_id, deadline: begun.at + timeout, owed_by });
         let name = asking.name;
         let server = asking.server;

@@ -11,11 +11,10 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
-use splitbrain_core::base::{NodeKind, NodeName, Span, Time};
+use splitbrain_core::base::{NodeKind, NodeName, Span, Time, user_json};
 use splitbrain_core::machine::Payload;
 use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::supervisor::{PausedThread, SpinLoop};
-use splitbrain_core::wire::user_json;
 use splitbrain_logs::exception_in_file;
 
 use crate::protocol_error::Quoted;

@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 use splitbrain_checker::workload::Service;
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, user_json};
 use splitbrain_core::machine::Payload;
 use splitbrain_core::trace::{Event, MessageEnd, MessageName, WorkloadTag};
-use splitbrain_core::wire::{ErrorCode, user_json};
+use splitbrain_core::wire::ErrorCode;
 
 use crate::node_spec::NodeSpec;
 use crate::protocol_error::{LineProblem, Quoted};

@@ -1,13 +1,12 @@
 //! Runs commands inside nodes with a network, and sends control messages to their supervisors.
 
 use serde_json::Value as Json;
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, user_json};
 use splitbrain_core::machine::{AnyInput, Payload};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::Request;
 use splitbrain_core::wire::drive::{DriveRequest, DriveResponse};
 use splitbrain_core::wire::supervisor::{StatePart, SupervisorOrder};
-use splitbrain_core::wire::user_json;
 use splitbrain_protocols::node::StepInput;
 
 use crate::hosts::{CommandKind, CommandResult, NodeCommand};

@@ -4,11 +4,10 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
-use splitbrain_core::base::OutsideService;
 use splitbrain_core::base::limits::LITERAL_DEPTH;
+use splitbrain_core::base::{OutsideService, user_json};
 use splitbrain_core::store::Value;
 use splitbrain_core::store::literal::LiteralError;
-use splitbrain_core::wire::user_json;
 
 use crate::arguments::kind::{ReadValue, parameter_kinds};
 use crate::arguments::reader::ArgumentReader;

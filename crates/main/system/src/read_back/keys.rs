@@ -7,9 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde_json::json;
-use splitbrain_core::base::{NodeKind, NodeName, Time};
+use splitbrain_core::base::{NodeKind, NodeName, Time, user_json};
 use splitbrain_core::store::{Operation, Value};
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorCode, Request, Response};
 use splitbrain_orchestrator::{RunError, SystemPart};
 

@@ -6,9 +6,8 @@
 //! Deliberately missing: retries, and an answer for a program that has died. The caller sees that death itself.
 
 use serde_json::{Value as Json, json};
-use splitbrain_core::base::{Incarnation, NodeName, Time};
+use splitbrain_core::base::{Incarnation, NodeName, Time, user_json};
 use splitbrain_core::store::Operation;
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorCode, Request};
 use splitbrain_orchestrator::{PartSource, RequestAtConsole, RunError, SystemPart};
 

@@ -1,8 +1,8 @@
 //! Decides what the response of a gateway, an adapter or a command says about its operation.
 
 use serde_json::Value as Json;
+use splitbrain_core::base::user_json;
 use splitbrain_core::store::{Operation, Value};
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, Response};
 use splitbrain_script::OutputPattern;
 

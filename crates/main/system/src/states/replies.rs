@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
+use splitbrain_core::base::user_json;
 use splitbrain_core::store::Value;
 use splitbrain_core::wire::ServerRole;
-use splitbrain_core::wire::user_json;
 use splitbrain_orchestrator::ShownBlock;
 
 use crate::inspection::quoted;

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use splitbrain_core::base::{Incarnation, NodeName, Span, Time, limits};
+use splitbrain_core::base::{Incarnation, NodeName, Span, Time, limits, user_json};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::wire::ErrorCode;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::supervisor::StatePart;
-use splitbrain_core::wire::user_json;
 use splitbrain_logs::last_output;
 use splitbrain_orchestrator::{CommandKind, ConsoleLine, PartSource, RunError, SystemPart};
 use splitbrain_script::OutputPattern;

@@ -25,6 +25,7 @@ mod template;
 pub mod text;
 pub mod thread_status;
 pub mod time;
+pub mod user_json;
 pub mod verdict;
 pub mod wrap;
 

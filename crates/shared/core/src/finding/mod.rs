@@ -13,7 +13,7 @@ mod decision;
 
 use std::fmt;
 
-use crate::wire::user_json::with_plain_literals;
+use crate::base::user_json::with_plain_literals;
 use serde::{Deserialize, Serialize};
 
 pub use codes::{Code, CodeInfo, FindingSource};

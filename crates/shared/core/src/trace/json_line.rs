@@ -5,9 +5,9 @@
 
 use serde::Serialize;
 
+use crate::base::user_json;
 use crate::trace::event::FieldVisitor;
 use crate::wire::json::{write_json, write_name};
-use crate::wire::user_json;
 
 /// A line that is being written. Fields keep the order in which they are added.
 #[derive(Debug, Default)]

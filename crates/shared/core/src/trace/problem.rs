@@ -5,10 +5,10 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::user_json::with_plain_literals;
 use crate::base::{NodeName, Time};
 use crate::finding::Code;
 use crate::trace::FailureKind;
-use crate::wire::user_json::with_plain_literals;
 
 /// One thing that a check has found wrong.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

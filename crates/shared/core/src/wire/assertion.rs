@@ -9,8 +9,8 @@ use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use crate::base::beginning;
+use crate::base::user_json;
 use crate::wire::printed::on_one_line;
-use crate::wire::user_json;
 
 /// The file to which a supervised program appends its assertions. It exists only in the supervisor.
 pub const ASSERTIONS_FILE: &str = "/sys/antithesis/sdk.jsonl";

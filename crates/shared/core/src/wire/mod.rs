@@ -20,7 +20,6 @@ pub mod request;
 pub mod stamp;
 pub mod state;
 pub mod supervisor;
-pub mod user_json;
 
 pub use control::Completion;
 pub use disk::DiskSpace;

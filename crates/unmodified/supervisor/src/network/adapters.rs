@@ -16,7 +16,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value as Json, json};
 use splitbrain_container::AdapterCommands;
-use splitbrain_core::base::{NodeName, beginning, limits};
+use splitbrain_core::base::{NodeName, beginning, limits, user_json};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::gateway::{LOCAL_FIELD, PATIENCE_FIELD, SERVER_FIELD, TEXT_FIELD};
 use splitbrain_core::late_output::{LateOutput, read_part};
@@ -24,7 +24,6 @@ use splitbrain_core::wire::assertion::SDK_BANNER;
 use splitbrain_core::wire::envelope::GiveUp;
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::supervisor::{NOT_STARTED, output_files};
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Response};
 use splitbrain_logs::last_output;
 

@@ -6,13 +6,13 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::{fs, io};
 
 use splitbrain_core::base::byte_text::text_of_bytes;
+use splitbrain_core::base::user_json;
 use splitbrain_core::gateway::{Access, LOCAL_FIELD, TEXT_FIELD};
 use splitbrain_core::http_request::HttpRequest;
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::envelope::kind_of;
 use splitbrain_core::wire::supervisor::{CommandExit, StatePart, SupervisorEvent};
-use splitbrain_core::wire::user_json;
 use splitbrain_core::wire::{ErrorBody, ErrorCode, Request, Response};
 use splitbrain_tcpip::SocketId;
 

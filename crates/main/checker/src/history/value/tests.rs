@@ -162,7 +162,7 @@ fn arbitrary_input_never_panics() {
 
 #[test]
 fn big_integers_in_json_are_not_rounded() {
-    let exact = |text: &str| splitbrain_core::wire::user_json::parse(text).unwrap();
+    let exact = |text: &str| splitbrain_core::base::user_json::parse(text).unwrap();
     assert_eq!(exact(r#"{"a": [18446744073709551617, 1.5]}"#)["a"], read("[18446744073709551617N 1.5]"));
     assert_ne!(exact("-9223372036854775809"), exact("-9223372036854775810"));
 }

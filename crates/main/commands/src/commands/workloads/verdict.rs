@@ -54,6 +54,13 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     if report.unknown.is_empty() && has_only_failed_reads(&run.operations) {
         report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
     }
+    // Maelstrom fails a test in which one kind of request never succeeds.
+    let is_for_maelstrom = run.servers().iter().all(|server| server.kind == NodeKind::Node);
+    if report.unknown.is_empty() && is_for_maelstrom && !experiment.is_failure_explained() {
+        for kind in what_never_succeeded(&run.operations).rare {
+            report.unknown.push(format!("no `{kind}` succeeded, although no fault had been injected"));
+        }
+    }
     if let Some(gap) = too_few_requests(&run, writes) {
         gaps.push(gap);
     }
@@ -167,11 +174,6 @@ fn check_liveness(experiment: &Experiment, run: &WorkloadRun, report: &mut Workl
     report.unknown.extend(unexplained.map(|(_, reason)| reason.clone()));
     let never = services.describe(|| what_never_succeeded(&run.operations));
     report.unknown.extend(never.in_outage);
-    // Maelstrom fails a test in which one kind of request never succeeds.
-    if run.servers().iter().all(|server| server.kind == NodeKind::Node) && !experiment.is_failure_explained() {
-        let reason = |kind| format!("no `{kind}` succeeded, although no fault had been injected");
-        report.unknown.extend(never.rare.iter().map(reason));
-    }
     if run.clients.iter().all(|client| is_excused(&client.server)) {
         report.unknown.extend(never.problems.into_iter().map(|problem| problem.text));
     } else if !never.problems.is_empty() {

@@ -19,12 +19,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
 use splitbrain_checker::history::error_code;
 use splitbrain_commands::Statement;
-use splitbrain_core::base::{NodeName, Span, SystemError, Time, counted};
+use splitbrain_core::base::{NodeName, Span, SystemError, Time, counted, user_json};
 use splitbrain_core::finding::GapKind;
 use splitbrain_core::trace::{
     Event, EventHeader, Interest, Measure, MessageEnd, NodeEvent, Observer, OperationEvent, ScriptEvent,
 };
-use splitbrain_core::wire::{Completion, ErrorCode, user_json};
+use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_script::Nested;
 
 use crate::action::Action;

@@ -9,11 +9,11 @@ use httparse::{EMPTY_HEADER, Response, Status};
 use percent_encoding::{AsciiSet, CONTROLS, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value as Json;
 use splitbrain_core::base::byte_text::text_of_bytes;
+use splitbrain_core::base::user_json;
 use splitbrain_core::http::BodyReader;
 use splitbrain_core::http_request::{BodyFormat, HttpRequest};
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::ErrorCode;
-use splitbrain_core::wire::user_json;
 
 use super::client_commands::{ResultPatterns, compile, value_in};
 use super::conversation::{Conversation, Encoding, Failure, GatewayAnswer, Turn};
