@@ -6,4 +6,4 @@ src=${line#*'"src":"'} src=${src%%'"'*}
 id=${line#*'"msg_id":'} id=${id%%[,\}]*}
 say "$src" "{\"type\":\"echo_ok\",\"in_reply_to\":$id,\"value\":1e400}"
 finish
-take
+take || true
