@@ -465,7 +465,8 @@ impl Reader {
         output: &str,
     ) -> serde_json::Result<Option<DrawnMessage>> {
         let LineFromNode { dest, body, .. } = serde_json::from_str(output)?;
-        let (body, kind) = (body.get(), kind_or_untyped(body.get()));
+        let body = body.get();
+        let kind = kind_or_untyped(body);
         match (&*dest, &*kind) {
             (CLOCK, "done") => self.diagram.steps[step].changes = serde_json::from_str::<Done>(body)?.state,
             (CLOCK, "set_timer") => {
