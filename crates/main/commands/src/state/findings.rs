@@ -100,7 +100,7 @@ impl Experiment {
     }
 
     /// Returns whether the script says what to expect of an operation, or a fault can explain that it fails.
-    pub fn is_failure_explained(&self) -> bool {
+    pub(super) fn is_failure_explained(&self) -> bool {
         let lacks_members = self.system.members().len() > self.system.joined_servers().len();
         let is_required = self.expects_failure() || self.reports.expects_success;
         is_required || self.faults.last_change.is_some() || lacks_members || self.has_active_fault()

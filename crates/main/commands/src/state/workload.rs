@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
 use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
-use splitbrain_core::base::{ClockRate, Draw, Incarnation, NodeName, Rng, Span, Time, user_json};
+use splitbrain_core::base::{ClockRate, Draw, Incarnation, NodeKind, NodeName, Rng, Span, Time, user_json};
 use splitbrain_core::gateway::{PATIENCE_FIELD, SERVER_FIELD};
 use splitbrain_core::trace::{Problem, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
@@ -299,6 +299,12 @@ impl WorkloadRun {
     #[must_use]
     pub fn has_drivers(&self) -> bool {
         !self.clients[0].server.is_server()
+    }
+
+    /// Returns whether each kind of request must succeed once, however rarely it was sent. Maelstrom requires that.
+    #[must_use]
+    pub fn needs_each_kind(&self) -> bool {
+        self.clients.iter().all(|client| client.server.kind == NodeKind::Node)
     }
 
     /// Sets a rate that lasts beyond the workload's time, or returns to the workload's own pace.

@@ -54,7 +54,9 @@ pub(super) fn run_to_end(experiment: &mut Experiment) -> Result<(WorkloadRun, u6
 fn try_untested_kinds(experiment: &mut Experiment) -> Result<(), RunError> {
     for _ in 0..MAX_FURTHER_ROUNDS {
         let (run, cluster) = experiment.workload_and_cluster().expect("nothing else ends it");
-        if what_never_succeeded(&run.operations).in_outage.is_empty() {
+        let never = what_never_succeeded(&run.operations);
+        let lacks_rare_kind = run.needs_each_kind() && !never.rare.is_empty();
+        if never.in_outage.is_empty() && !lacks_rare_kind {
             break;
         }
         for server in run.servers() {

@@ -9,7 +9,7 @@ use splitbrain_checker::workload::{
     NO_ACKNOWLEDGED_WRITE, NO_SUCCESSFUL_READ, WorkloadReport, WriteEvidence, common_figures, has_only_failed_reads,
     what_never_succeeded,
 };
-use splitbrain_core::base::{NodeKind, NodeName, beginning, counted, limits};
+use splitbrain_core::base::{NodeName, beginning, counted, limits};
 use splitbrain_core::finding::{Code, Finding, GapKind, REMEDIES};
 use splitbrain_core::trace::{FailureKind, Problem};
 use splitbrain_core::wire::ErrorCode;
@@ -54,11 +54,9 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     if report.unknown.is_empty() && has_only_failed_reads(&run.operations) {
         report.unknown.push(NO_SUCCESSFUL_READ.to_owned());
     }
-    // Maelstrom fails a test in which one kind of request never succeeds.
-    let is_for_maelstrom = run.servers().iter().all(|server| server.kind == NodeKind::Node);
-    if report.unknown.is_empty() && is_for_maelstrom && !experiment.is_failure_explained() {
+    if report.unknown.is_empty() && run.needs_each_kind() {
         for kind in what_never_succeeded(&run.operations).rare {
-            report.unknown.push(format!("no `{kind}` succeeded, although no fault had been injected"));
+            report.unknown.push(format!("no `{kind}` succeeded; {MORE_REQUESTS}"));
         }
     }
     if let Some(gap) = too_few_requests(&run, writes) {
