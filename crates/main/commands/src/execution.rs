@@ -444,12 +444,7 @@ fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunErr
     }
     // Under consensus a client switches to another server automatically.
     if experiment.consistency() == Consistency::Eventual {
-        let clients = experiment.system_mut().client_links_mut().remove_server(node);
-        experiment
-            .system_mut()
-            .client_links_mut()
-            .lost_servers
-            .extend(clients.into_iter().map(|client| (client, node)));
+        experiment.system_mut().client_links_mut().lose_server(node);
     }
     if let Some(disk_exit) = disk_exit {
         report_disk_exit(experiment, node, disk_exit)?;

@@ -389,6 +389,7 @@ impl Experiment {
             self.system.cluster().program_of(server).unwrap_or(&self.system.settings().server_program).clone();
         self.program_choice.note_restart();
         self.start_with(server, &program)?;
+        self.system.reconnect_clients(server)?;
         self.learn_agreement()
     }
 

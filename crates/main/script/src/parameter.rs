@@ -188,6 +188,14 @@ impl Parameter {
         if let ArgumentPosition::Behind { keyword, .. } = self.place { Some(keyword) } else { None }
     }
 
+    /// Returns whether a word begins the argument: it is the keyword, or has the keyword or the key before `=`.
+    pub(super) fn is_named_by(&self, word: &str) -> bool {
+        match word.split_once('=') {
+            Some((name, _)) => self.keyword().or(self.key()) == Some(name),
+            None => self.keyword() == Some(word),
+        }
+    }
+
     /// Returns the key before the `=` of the argument, if it has one.
     #[must_use]
     pub fn key(&self) -> Option<&'static str> {

@@ -36,6 +36,7 @@ use crate::parser::console::NOWHERE;
 use crate::parser::order::{OuterCommand, PlacedCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
 use crate::parser::skipped_checks::warn_of_skipped_checks;
+use crate::quoting::is_course_line;
 use crate::reference::SourceSpan;
 use crate::remarks::{LineRemarks, Remarks, comment_text, is_control_except_tab, remark};
 use crate::source::{FIRST_LINE, OriginalLines, Source};
@@ -441,9 +442,17 @@ impl<A> LineParser<A> {
         Some(Statement { parsed: Arc::new(parsed), nested, place })
     }
 
-    /// Returns whether quotes enclose the keys and values of a command. They do only if the line has fewer errors
-    /// then, since quotes are part of keys and values in lines that are valid that way.
+    /// Returns whether quotes enclose the keys and values of a command. In the courses' own syntax they do only if the
+    /// line has fewer errors then.
     fn reads_quotes(&self, typed: &TypedCommand<'_>, found: &FoundCommand<A>) -> bool {
+        if found.console.is_some() || !found.entry.info.takes_datum() || !typed.line.text.contains('"') {
+            return false;
+        }
+        let mut arguments = typed.line.text[found.end..].split([' ', '\t', '(', ',']);
+        let client = arguments.find(|word| !word.is_empty()).unwrap_or_default();
+        if !is_course_line(found.entry.info.name, client) {
+            return true;
+        }
         let errors = |reads_quotes| {
             let mut diagnostics = Diagnostics::default();
             let mut reader = ArgumentReader::new(typed, found, &self.known, &mut diagnostics);
@@ -453,9 +462,7 @@ impl<A> LineParser<A> {
             let loses_text = typed.line.is_mapped() && reader.parsed.comment_at.is_some();
             diagnostics.count() + usize::from(loses_text)
         };
-        let may_have_quotes =
-            found.console.is_none() && found.entry.info.takes_datum() && typed.line.text.contains('"');
-        may_have_quotes && errors(true) < errors(false)
+        errors(true) < errors(false)
     }
 
     /// Parses the command that is nested in `command`, from the byte `at` on.

@@ -1,12 +1,18 @@
 //! Writes keys and values that are not single words, such as `hello world`, `#fff` or the empty string, in a line.
 //!
-//! Quotes are ordinary characters in every line that is valid that way. Only in a line that is not, they enclose JSON
-//! strings. If no key or value has a space, the word [`QUOTED`] after the last one makes the line such a line.
+//! A key or value that begins with a double quote is a JSON string. The courses' own `put 6 KEY VALUE` and `get 6 KEY`
+//! have no quotes, so there they are ordinary characters if the line is valid that way. The word [`QUOTED`] after the
+//! last key or value makes it invalid that way.
 
 use std::fmt::Write as _;
 
-/// The word after the last key or value that says that quotes enclose strings: `put c1 color "#fff" quoted`.
+/// The word after the last key or value that says that quotes enclose strings: `put 6 color "#fff" quoted`.
 pub(super) const QUOTED: &str = "quoted";
+
+/// Returns whether a command has the syntax of the courses' command files, given its name and its first argument.
+pub(super) fn is_course_line(name: &str, client: &str) -> bool {
+    ["put", "get"].contains(&name) && client.parse::<u64>().is_ok()
+}
 
 /// Returns whether the text begins a comment. It must begin where a word could begin; so no word begins with `#` or
 /// `//`.
@@ -16,20 +22,28 @@ pub(super) fn begins_comment(rest: &str) -> bool {
 
 /// Returns whether a line can contain this key or value without quotes.
 pub(super) fn is_word(text: &str) -> bool {
-    !text.is_empty() && !text.contains(|c: char| c == ' ' || c.is_control()) && !begins_comment(text)
+    let has_separator = text.contains(|c: char| c == ' ' || c.is_control());
+    !text.is_empty() && !has_separator && !begins_comment(text) && !text.starts_with('"')
 }
 
-/// Returns the keys and values of one command as a line has them, or `None` if none needs quotes.
-pub(super) fn quote_all<'t>(texts: impl Iterator<Item = &'t str> + Clone) -> Option<Vec<String>> {
-    if texts.clone().all(is_word) {
-        return None;
+/// Returns a key or value as a line has it.
+pub(super) fn quote(text: &str) -> String {
+    if is_word(text) { text.to_owned() } else { json_string(text) }
+}
+
+/// Returns the keys and values of one command as a line has them.
+pub(super) fn quote_all<'t>(texts: impl Iterator<Item = &'t str>, is_course_line: bool) -> Vec<String> {
+    let mut words: Vec<_> = texts.map(quote).collect();
+    let has_quotes = words.iter().any(|word| word.starts_with('"'));
+    let has_space = words.iter().any(|word| word.contains(' '));
+    if is_course_line
+        && has_quotes
+        && !has_space
+        && let Some(last) = words.last_mut()
+    {
+        last.extend([" ", QUOTED]);
     }
-    let write = |text: &str| if is_word(text) && !text.contains('"') { text.to_owned() } else { json_string(text) };
-    let mut words: Vec<_> = texts.map(write).collect();
-    if !words.iter().any(|word| word.contains(' ')) {
-        words.last_mut()?.extend([" ", QUOTED]);
-    }
-    Some(words)
+    words
 }
 
 /// Returns a JSON string, which is a YAML scalar too. It has no control character, and nothing that would begin a

@@ -18,7 +18,7 @@ use crate::consoles::Consoles;
 use crate::doubtful_words::DoubtfulWords;
 use crate::may::{MAY, MAY_INFO};
 use crate::parameter::{Parameter, Syntax};
-use crate::quoting::quote_all;
+use crate::quoting::{is_course_line, quote_all};
 use crate::reference::{NodeReference, Role, SourceSpan, Target};
 use crate::remarks::Remarks;
 use crate::words::command_name;
@@ -392,10 +392,12 @@ impl<A> Statement<A> {
     }
 
     fn write_arguments(&self, line: &mut String) {
-        // Quotes apply to all keys and values of a line together. At a console these are literals, and need none.
+        // At a console, keys and values are literals, and need no further quotes.
         let data = self.command.parameters.iter().zip(&self.arguments);
         let data = data.filter(|(parameter, _)| parameter.syntax == Syntax::Datum && self.console.is_none());
-        let mut quoted = quote_all(data.filter_map(|(_, text)| text.as_deref())).into_iter().flatten();
+        let client = self.given().next().map_or("", |(_, argument)| argument);
+        let is_of_course = is_course_line(self.command.name, client);
+        let mut quoted = quote_all(data.filter_map(|(_, text)| text.as_deref()), is_of_course).into_iter();
         for (parameter, argument) in self.given() {
             line.push(' ');
             line.extend(parameter.before());

@@ -17,6 +17,8 @@ pub struct ClientLinks {
     pub broken: BTreeSet<(NodeName, NodeName)>,
     /// Clients that must be told that their server is dead, each with that server.
     pub lost_servers: Vec<(NodeName, NodeName)>,
+    /// Under gossip, the clients that return to a dead server at its `restart`, each with that server.
+    pub waiting: BTreeSet<(NodeName, NodeName)>,
 }
 
 impl ClientLinks {
@@ -43,6 +45,15 @@ impl ClientLinks {
         self.joined.insert(client, BTreeSet::from([server]));
         self.last_servers.insert(client, server);
         self.broken.remove(&(client, server));
+        self.waiting.retain(|(other, _)| *other != client);
+    }
+
+    /// Disconnects a client from all servers. Returns whether it had any, if only a dead one.
+    pub fn leave(&mut self, client: NodeName) -> bool {
+        let was_waiting = self.waiting.iter().any(|(other, _)| *other == client);
+        self.waiting.retain(|(other, _)| *other != client);
+        let joined = self.joined.remove(&client).unwrap_or_default();
+        was_waiting || !joined.is_empty()
     }
 
     /// Connects a client to a server in addition to those that it has.
@@ -62,6 +73,21 @@ impl ClientLinks {
             Consistency::Eventual => self.joined.entry(client).or_default().remove(&server),
             Consistency::Consensus => self.broken.insert((client, server)),
         };
+    }
+
+    /// Removes a dead server from its clients, which then wait for its restart.
+    pub fn lose_server(&mut self, server: NodeName) {
+        for client in self.remove_server(server) {
+            self.lost_servers.push((client, server));
+            self.waiting.insert((client, server));
+        }
+    }
+
+    /// Returns the clients that have waited for a server, in ascending order. They wait no longer.
+    pub fn take_waiting(&mut self, server: NodeName) -> Vec<NodeName> {
+        let clients = self.waiting.iter().filter(|(_, other)| *other == server).map(|(client, _)| *client).collect();
+        self.waiting.retain(|(_, other)| *other != server);
+        clients
     }
 
     /// Removes a server from all clients. Returns the clients that were joined to it, in ascending order.

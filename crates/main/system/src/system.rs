@@ -221,6 +221,15 @@ impl System {
         self.send_servers(client)
     }
 
+    /// Connects the clients again that have lost a server through its death.
+    pub fn reconnect_clients(&mut self, server: NodeName) -> Result<(), RunError> {
+        for client in self.client_links.take_waiting(server) {
+            self.client_links.connect(client, server, Consistency::Eventual);
+            self.send_servers(client)?;
+        }
+        Ok(())
+    }
+
     /// Tells a client which servers it may use.
     pub fn send_servers(&mut self, client: NodeName) -> Result<(), RunError> {
         let servers = self.servers_of(client);

@@ -132,7 +132,7 @@ impl Command for Leave {
     }
 
     fn run(&self, experiment: &mut Experiment, _statement: &Statement) -> Result<(), RunError> {
-        if experiment.system().servers_of(self.client).is_empty() {
+        if !experiment.system_mut().client_links_mut().leave(self.client) {
             return experiment.refuse(&RunWarning::NothingToLeave(self.client));
         }
         if experiment.cluster().capabilities(self.client).network && !has_session(experiment, self.client) {
@@ -143,7 +143,6 @@ impl Command for Leave {
         }
         // The client's process stays alive. If it ended, an operation in progress could not be told from one that is
         // never answered.
-        experiment.system_mut().client_links_mut().joined.remove(&self.client);
         experiment.system_mut().send_servers(self.client)
     }
 

@@ -40,6 +40,9 @@ impl Command for BreakConnection {
             Some((client, server)) => experiment.system().servers_of(client).contains(&server),
             None => was_open,
         };
+        if let Some(link) = client_and_server(one, other) {
+            experiment.system_mut().client_links_mut().waiting.remove(&link);
+        }
         if was_connected && let Some((client, server)) = client_and_server(one, other) {
             let consistency = experiment.consistency();
             experiment.system_mut().client_links_mut().disconnect(client, server, consistency);

@@ -56,6 +56,8 @@ impl Command for JoinServer {
         }
         // Unlike `restart`, this command also connects a dead server to the others again.
         experiment.cluster_mut().mend_links_of(server);
+        // In the courses' command files, a client has to be connected again.
+        experiment.system_mut().client_links_mut().take_waiting(server);
         let is_new = experiment.system_mut().add_server(server);
         if is_new && experiment.cluster_mut().isolate_new_server(server)? {
             experiment.warn(&RunWarning::JoinsPartition(server))?;
@@ -135,8 +137,8 @@ impl Command for Kill {
             summary: "Kill a server immediately, before the next command starts.",
             details: "Messages that the server has already sent are still delivered. All of its disk writes survive, \
                       even unsynced writes. To discard unsynced writes, use `crash` instead. Under the gossip \
-                      protocol, clients stop using the killed server until `joinClient` or `createConnection` \
-                      reconnects them. Under a consensus protocol, clients fail over to another server.",
+                      protocol, clients return to the killed server at its `restart`. After `joinServer`, they need \
+                      `joinClient` or `createConnection`. Under a consensus protocol, clients fail over to another server.",
             example: "killServer s1",
             scripts: &["process/a-kill-keeps-and-a-crash-keeps-what-was-synced"],
             ..CommandInfo::default()
@@ -211,8 +213,8 @@ impl Command for Restart {
             summary: "Restart a server that has been killed, has crashed or has exited. The server keeps the data on \
                       its disk.",
             details: "The server runs the same program as before. Its links are unchanged: a cut link stays cut. Under \
-                      the gossip protocol, clients use the restarted server only after `joinClient` or \
-                      `createConnection` reconnects them. Under a consensus protocol, the server recovers the \
+                      the gossip protocol, its clients use it again, unless the script has moved or \
+                      disconnected them. Under a consensus protocol, the server recovers the \
                       committed blocks (log entries) from its disk, and receives any missing blocks from the leader. \
                       If the server runs your own program, the command waits up to TIME for it to become ready. With \
                       `wait=none` it returns at once, and the next `restart` or `joinServer` waits for that server \

@@ -341,6 +341,9 @@ impl Experiment {
         }
         // Under gossip another server may lack what the client has written.
         let server = *self.system.client_links().last_servers.get(&client)?;
+        if self.system.client_links().waiting.contains(&(client, server)) {
+            return Some(format!("it reconnects at `restart {server}`; `joinClient` moves it to another server"));
+        }
         let first = if !self.system.cluster().is_alive(server) {
             format!("`restart {server}`, then ")
         } else if self.system.cluster().is_paused(server) {

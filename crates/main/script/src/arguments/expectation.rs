@@ -34,7 +34,7 @@ use std::fmt;
 use crate::arguments::comparison::NumberCondition;
 use crate::arguments::message_claim::MessageCountClaim;
 use crate::arguments::text_condition::TextCondition;
-use crate::quoting::quote_all;
+use crate::quoting::quote;
 use crate::reference::{NodeReference, Target, join_targets};
 use crate::table::in_quotes;
 
@@ -212,11 +212,8 @@ impl fmt::Display for Expectation {
         // In an inequality, the first `==` of the condition is its operator.
         let output = |wanted: &TextCondition| format!(" {wanted}").replacen(" == ", equals, 1);
         let entry = |key: &str, wanted: &TextCondition| match wanted {
-            TextCondition::Equal(value) => match quote_all([key, value].into_iter()) {
-                Some(words) => words.join(equals),
-                None => [key, value].join(equals),
-            },
-            _ => quote_all([key].into_iter()).map_or_else(|| key.to_owned(), |words| words.concat()) + &output(wanted),
+            TextCondition::Equal(value) => [quote(key), quote(value)].join(equals),
+            _ => quote(key) + &output(wanted),
         };
         match &self.claim {
             Claim::Get { client, key, wanted } => write!(formatter, "get {client} {}", entry(key, wanted)),

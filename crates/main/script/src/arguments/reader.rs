@@ -332,9 +332,7 @@ impl<'r> ArgumentReader<'r> {
     /// Returns whether the next word is the keyword or the key of a parameter.
     fn is_at_named_argument(&self) -> bool {
         let Some(word) = self.peek() else { return false };
-        let key = word.text.split_once('=').map(|(key, _)| key);
-        let is_named = |it: &Parameter| it.keyword() == Some(word.text) || key.is_some() && it.key() == key;
-        self.command.parameters.iter().any(is_named)
+        self.command.parameters.iter().any(|parameter| parameter.is_named_by(word.text))
     }
 
     /// Replaces the error about a missing word if the first word is no node: `put a 1` lacks its client, not its

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::quoting::{is_word, quote_all};
+use crate::quoting::{is_course_line, is_word, quote_all};
 use crate::reference::SourceSpan;
 use crate::source_line::{LinePart, MappedLine, SourceLine};
 
@@ -76,7 +76,10 @@ impl MappedLine {
     /// Returns the text as the line format has it, with quotes in place of placeholders.
     pub(crate) fn with_quoted_data(&self) -> String {
         let data = self.parts.iter().filter_map(|LinePart { range, .. }| Some((range.clone(), self.datum_in(range)?)));
-        let quoted = quote_all(data.clone().map(|(_, text)| text)).unwrap_or_default();
+        let start = data.clone().next().map_or(0, |(range, _)| range.start);
+        let before: Vec<_> = self.text[..start].split_whitespace().collect();
+        let is_of_course = matches!(before[..], [.., name, client] if is_course_line(name, client));
+        let quoted = quote_all(data.clone().map(|(_, text)| text), is_of_course);
         replaced(&self.text, &data.map(|(range, _)| range).zip(quoted).collect())
     }
 

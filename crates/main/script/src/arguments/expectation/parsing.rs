@@ -283,7 +283,7 @@ impl<'r> ArgumentReader<'r> {
         self.keyword_after(subject, "equal")?;
         // The next word may belong to another parameter of the command instead of being a list of servers.
         let begins_next_argument = |word: &Word<'_>| {
-            let is_keyword = self.not_given().any(|parameter| parameter.keyword() == Some(word.text));
+            let is_keyword = self.not_given().any(|parameter| parameter.is_named_by(word.text));
             word.text.starts_with('"') || is_keyword
         };
         if self.peek().is_none_or(|word| begins_next_argument(&word)) {

@@ -1,4 +1,5 @@
-//! Parses the arguments that may come in any order: `jitter 10ms` has a keyword, and `servers=3` has a key.
+//! Parses the arguments that may come in any order: `jitter 10ms` has a keyword, and `servers=3` has a key. A keyword
+//! takes `=` too.
 
 use splitbrain_core::store::Value;
 
@@ -6,14 +7,14 @@ use crate::arguments::reader::{ArgumentReader, FieldReader};
 use crate::parameter::{ArgumentPosition, Parameter, Syntax};
 use crate::words::Word;
 
-impl ArgumentReader<'_> {
+impl<'r> ArgumentReader<'r> {
     /// Parses the arguments after a keyword or with a key, in any order, and reports words that are too many.
     pub(super) fn read_with_keywords(&mut self, fields: &mut [FieldReader<'_>]) {
         while !self.read_at_end(fields) {
             if self.read_text_with_key(fields) {
                 continue;
             }
-            let Some(keyword) = self.next_word() else { break };
+            let Some(keyword) = self.next_name() else { break };
             if let Some((key, value)) = keyword.text.split_once('=')
                 && let Some(index) = self.command.parameters.iter().position(|known| known.key() == Some(key))
             {
@@ -42,7 +43,7 @@ impl ArgumentReader<'_> {
             if self.read_text_with_key(fields) {
                 continue;
             }
-            let Some(word) = self.next_word() else { break };
+            let Some(word) = self.next_name() else { break };
             if let Some(index) = self.command.parameters.iter().position(|known| known.keyword() == Some(word.text)) {
                 if !self.read_after_keyword(fields, index, word) {
                     return;
@@ -69,6 +70,19 @@ impl ArgumentReader<'_> {
         if all_keys_known {
             let absent: Vec<_> = self.not_given().filter(|parameter| parameter.key().is_some()).collect();
             self.report_missing(absent);
+        }
+    }
+
+    /// Returns the next word. Of `keyword=value` it returns the keyword, so that the value is parsed next.
+    fn next_name(&mut self) -> Option<Word<'r>> {
+        let word = self.peek()?;
+        let is_keyword = |name: &str| self.command.parameters.iter().any(|known| known.keyword() == Some(name));
+        match word.text.split_once('=') {
+            Some((keyword, _)) if is_keyword(keyword) => {
+                self.words.at = word.range.start + keyword.len() + 1;
+                Some(Word::at(word.range.start, keyword))
+            }
+            Some(_) | None => self.next_word(),
         }
     }
 
