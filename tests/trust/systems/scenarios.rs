@@ -26,7 +26,7 @@ fn describe_naive_store(project: &Project, promise: &str, switches: &str) {
 
 #[test]
 fn the_built_in_servers_pass_what_init_writes() {
-    for (promise, totals) in [("consensus", "94 passed, 68 skipped"), ("eventual", "20 passed, 2 skipped")] {
+    for (promise, totals) in [("consensus", "94 passed, 70 skipped"), ("eventual", "20 passed, 2 skipped")] {
         let project = project_with_suite(promise);
         // The slow test with ten seeds has the whole search, which takes minutes in an unoptimized build.
         let search = format!("scripts/{promise}/search.txt");
@@ -84,7 +84,7 @@ fn each_example_of_the_system_file_is_valid() {
         project.write("my-store.txt", lines.replace("# ", "") + "\n");
         let output = master(&project, "test --system my-store.txt");
         // The server starts, and exits because its program does not exist.
-        assert!(output.contains("81 skipped") && !output.contains("script error"), "{output}");
+        assert!(output.contains("82 skipped") && !output.contains("script error"), "{output}");
         count += 1;
     }
     assert_eq!(count, 6);
@@ -96,7 +96,7 @@ fn a_broken_store_gets_one_diagnosis() {
     let project = project_with_suite("consensus");
     describe_naive_store(&project, "consensus", "stores-nothing");
     let output = master(&project, "test --system my-store.txt");
-    assert_says(&output, 1, "81 skipped, 1 failed");
+    assert_says(&output, 1, "82 skipped, 1 failed");
     assert!(output.contains("its prerequisite consensus/basic-operations did not pass"), "{output}");
 }
 
