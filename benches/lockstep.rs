@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use mimalloc::MiMalloc;
 use nix::unistd::Pid;
-use splitbrain_commands::{OnFinding, OutputForm, RunOptions, Runner, Script, SnapshotOutput, TABLE};
+use splitbrain_commands::{OnFinding, OutputForm, RunOptions, Runner, Script, SnapshotOutput, TABLE, Verbosity};
 use splitbrain_core::base::{Verdict, limits};
 use splitbrain_core::trace::{Observer, Sink, TraceHash};
 use splitbrain_orchestrator::{InMemory, Interruption, Spawner};
@@ -207,6 +207,7 @@ fn events_a_second(script: &Script, home: Home, follower: Follower) -> f64 {
         form: OutputForm::Plain,
         snapshots: SnapshotOutput::Printed,
         on_finding: OnFinding::Continue,
+        verbosity: Verbosity::Full,
         has_golden_files: false,
         spawner: spawner(home, record.nodes()),
         interruption: Interruption::default(),

@@ -51,7 +51,7 @@ fn every_report_counts_checks_files_cases_and_seeds() {
     folder.write("scripts/c.txt", "# master test: skip slow\n");
     let output = folder.test(&["--seeds=5..6", "--deny-warnings", "--junit=j.xml", "--html=html", "--summary=s.md"]);
     assert_eq!(output.code, 0, "{output:?}");
-    let line = "based on: 9 checks held; 2 golden files compared; 2 cases and 4 extra seeds run on the built-in \
+    let line = "evidence: 9 checks held; 2 golden files compared; 2 cases and 4 extra seeds run on the built-in \
                 servers; no transcript was compared in 1 case";
     for report in [output.out, folder.read("html/index.html"), folder.read("s.md")] {
         assert!(report.contains(line) && report.matches(NO_TRANSCRIPT).count() == 2, "{report}");
@@ -95,7 +95,7 @@ fn a_golden_file_with_only_a_header_is_no_evidence() {
 fn a_load_without_a_workload_fails_but_is_no_check() {
     let output = Project::with_scripts(&[("a.txt", &format!("{EXPECTS}load 5\n"))]).test(&[]);
     assert!(output.code == 1 && output.out.contains("no workload is running"), "{output:?}");
-    assert!(output.out.contains("based on: 2 checks held; "), "{output:?}");
+    assert!(output.out.contains("evidence: 2 checks held; "), "{output:?}");
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn a_script_without_a_golden_file_is_new_until_it_is_accepted() {
       accept: master test scripts/a/small.txt --accept
       repeat: master test scripts/a/small.txt
 
-    based on: 0 checks held; 0 golden files compared; 1 case run on the built-in servers
+    evidence: 0 checks held; 0 golden files compared; 1 case run on the built-in servers
     1 script: 1 new ([time])
     stderr:
     ");
@@ -32,7 +32,7 @@ fn a_script_without_a_golden_file_is_new_until_it_is_accepted() {
     accepted  a/small  [time]
               written snapshots/a/small/transcript.txt
 
-    based on: 0 checks held; 0 golden files compared; 1 case run on the built-in servers
+    evidence: 0 checks held; 0 golden files compared; 1 case run on the built-in servers
     1 script: 1 accepted ([time])
     stderr:
     ");
@@ -42,7 +42,7 @@ fn a_script_without_a_golden_file_is_new_until_it_is_accepted() {
     stdout:
     ok        a/small  [time]
 
-    based on: 0 checks held; 1 golden file compared; 1 case run on the built-in servers
+    evidence: 0 checks held; 1 golden file compared; 1 case run on the built-in servers
     1 script: 1 passed ([time])
     stderr:
     ");
@@ -76,7 +76,7 @@ fn diff_is_shown_with_accept_and_repeat_commands() {
       repeat: master test scripts/a.txt
       show: master show [record]
 
-    based on: 0 checks held; 2 golden files compared; 2 cases run on the built-in servers
+    evidence: 0 checks held; 2 golden files compared; 2 cases run on the built-in servers
     2 scripts: 1 passed, 1 differs from its golden files ([time])
     stderr:
     ");

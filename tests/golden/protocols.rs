@@ -49,7 +49,7 @@ fn each_protocol_is_a_case_with_a_golden_file_of_its_own() {
     accepted  both/x (gossip)       [time]
               written snapshots/both/x/gossip/transcript.txt
 
-    based on: 0 checks held; 0 golden files compared; 2 cases run on the built-in servers
+    evidence: 0 checks held; 0 golden files compared; 2 cases run on the built-in servers
     1 script, 2 cases: 2 accepted ([time])
     stderr:
     ");
@@ -86,7 +86,7 @@ fn case_report_names_its_protocol() {
       repeat: master test scripts/x.txt --protocol gossip
       show: master show [record]
 
-    based on: 0 checks held; 2 golden files compared; 2 cases run on the built-in servers
+    evidence: 0 checks held; 2 golden files compared; 2 cases run on the built-in servers
     1 script, 2 cases: 1 passed, 1 differs from its golden files ([time])
     stderr:
     ");

@@ -87,7 +87,7 @@ fn accepted_both_ways(prepare: impl Fn() -> Project, options: &[&str]) -> BTreeS
     let code = accepted.test(&[options, &["--accept"]].concat()).code;
     let reviewed = prepare();
     let mut seen = on_a_terminal(&reviewed, &format!("master test --review {}", options.join(" ")));
-    while seen.wait_for_one_of(&[QUESTION_END, "based on: "]) == QUESTION_END {
+    while seen.wait_for_one_of(&[QUESTION_END, "evidence: "]) == QUESTION_END {
         seen.press("y\r");
     }
     seen.assert_left(code);

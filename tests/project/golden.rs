@@ -67,6 +67,7 @@ fn whole_suite() -> Suite {
         jobs: thread::available_parallelism().unwrap_or(NonZeroUsize::MIN),
         repeat: NonZeroU32::MIN,
         seeds: None,
+        is_verbose: false,
         fails_fast: false,
         mode: Mode::Compare,
         is_reviewed: false,

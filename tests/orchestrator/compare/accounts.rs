@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use splitbrain_commands::{
-    OnFinding, OutputForm, RunOptions, SnapshotOutput, Statistics, TABLE, own_program, run_script,
+    OnFinding, OutputForm, RunOptions, SnapshotOutput, Statistics, TABLE, Verbosity, own_program, run_script,
 };
 use splitbrain_core::base::SystemError;
 use splitbrain_core::trace::{Event, EventHeader, Memory, MessageCounts, Observer, Sink, is_heartbeat};
@@ -47,6 +47,7 @@ fn sent_message_metrics_match_the_run_totals() {
             form: OutputForm::Plain,
             snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::Continue,
+            verbosity: Verbosity::Full,
             has_golden_files: false,
             spawner: Box::new(InMemory),
             interruption: Interruption::default(),

@@ -1,6 +1,6 @@
 //! Runs of whole scripts through the library, with what they print kept.
 
-use splitbrain_commands::{OnFinding, OutputForm, RunOptions, SnapshotOutput, TABLE, run_script};
+use splitbrain_commands::{OnFinding, OutputForm, RunOptions, SnapshotOutput, TABLE, Verbosity, run_script};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::trace::{Memory, Observer, Sink, TraceLines};
 use splitbrain_orchestrator::{InMemory, Interruption, Spawner};
@@ -40,6 +40,7 @@ pub fn run(text: &str, setup: Setup<impl Spawner + 'static>, readers: Vec<Box<dy
         form,
         snapshots: SnapshotOutput::Printed,
         on_finding: OnFinding::Continue,
+        verbosity: Verbosity::Full,
         has_golden_files: false,
         spawner: Box::new(spawner),
         interruption: Interruption::default(),

@@ -21,7 +21,7 @@ use splitbrain_script::{Claim, NumberCondition, PrintedPart, TextCondition, with
 use crate::explanation::FailureSubject;
 use crate::printed_state::{printed_leader, printed_lines};
 use crate::state::{Experiment, NamedOperation};
-use splitbrain_orchestrator::RunError;
+use splitbrain_orchestrator::{Quoted, RunError};
 
 /// What a claim has found if one of its roles matches nobody.
 const NO_SERVER: &str = "no such server";
@@ -281,7 +281,7 @@ fn check_value(
         return Ok(CheckResult::depending_on_quotes(key));
     }
     let text = value.clone().unwrap_or_else(|| ErrorCode::KEY_DOES_NOT_EXIST.err_name());
-    let found = format!("{server} has `{}`", quoted(&text));
+    let found = format!("{server} has `{}`", Quoted::value(&text));
     let result = match wanted {
         TextCondition::Equal(word) if text != *word && text == without_punctuation(word) => {
             CheckResult::depending_on_quotes(word)
@@ -401,7 +401,7 @@ pub fn describe_death(experiment: &Experiment, server: NodeName) -> String {
         Death::Refused => "exited because of a disk fault",
         Death::Ended => "exited",
     };
-    format!("dead (it {how} at {at} s)")
+    format!("dead (it {how} at {})", at.in_words())
 }
 
 /// Checks whether an operation that `async` started was answered. A timeout is not an answer, but an error from a

@@ -2,8 +2,8 @@
 //!
 //! The layers, lowest first. Each imports only from layers above it in this list:
 //!
-//! 1. `judge`: the verdict of a run. `explanation`: why an operation has its result. `state`: all else that commands
-//!    read and change.
+//! 1. `judge`: the verdict of a run. `explanation`: why an operation has its result. `verbosity`: how much of a
+//!    failure is printed. `state`: all else that commands read and change.
 //! 2. `execution`, `readiness`, `leaderless`, `roles`, `claims`, `dump_reliance`: what several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
 //! 4. `check`, `request_check`, `system_check`, `membership`, `order_parser`, `reference`: checks across commands, and
@@ -22,6 +22,7 @@ mod explanation;
 mod intercept_fault;
 mod judge;
 mod state;
+mod verbosity;
 
 mod claims;
 mod dump_reliance;
@@ -90,3 +91,4 @@ pub use statistics::{Figures, Statistics};
 pub use summary::{CommandSummary, LinkFaults};
 pub use system_parameters::{parameter_of, parameter_of_system, too_few_servers};
 pub use transcript::Transcript;
+pub use verbosity::Verbosity;

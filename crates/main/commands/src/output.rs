@@ -4,11 +4,13 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use splitbrain_core::base::{NamedServices, SystemError};
+use splitbrain_core::finding::Severity;
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
 
 use crate::command::Statement;
 use crate::results::describes_system;
 use crate::state::{MessageSource, MessageTally};
+use crate::verbosity::Verbosity;
 
 /// Where snapshots are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,6 +92,8 @@ pub struct Warnings {
     script: String,
     /// The run sets this before it records a message.
     source: Rc<RefCell<MessageSource>>,
+    verbosity: Verbosity,
+    has_failure: bool,
     warnings: MessageTally,
     failures: MessageTally,
 }
@@ -97,11 +101,13 @@ pub struct Warnings {
 impl Warnings {
     /// Creates an observer that prints to `sink`. `script` is the name of the script.
     #[must_use]
-    pub fn new(sink: Sink, script: &str, source: Rc<RefCell<MessageSource>>) -> Self {
+    pub fn new(sink: Sink, script: &str, source: Rc<RefCell<MessageSource>>, verbosity: Verbosity) -> Self {
         Self {
             sink,
             script: script.to_owned(),
             source,
+            verbosity,
+            has_failure: false,
             warnings: MessageTally::default(),
             failures: MessageTally::default(),
         }
@@ -123,13 +129,15 @@ impl Observer for Warnings {
             Event::Script(ScriptEvent::Warning { finding, details, explanation }) => {
                 let finding = (*finding).clone().with_details(details);
                 let line = finding.line.unwrap_or_default();
-                if self.warnings.add(line, &self.source.borrow(), &finding.to_string()) {
+                let is_shown = self.verbosity.shows(finding.severity, self.has_failure);
+                if is_shown && self.warnings.add(line, &self.source.borrow(), &finding.to_string()) {
                     self.sink.line(format_args!("{}{explanation}", finding.in_script(&self.script)))?;
                 }
             }
             Event::Script(ScriptEvent::Finding { line, text, abridged, .. }) => {
-                let is_new = self.failures.add(*line, &self.source.borrow(), text);
-                if is_new {
+                let is_shown = self.verbosity.shows(Severity::Failure, self.has_failure);
+                self.has_failure = true;
+                if is_shown && self.failures.add(*line, &self.source.borrow(), text) {
                     let line = if *line == 0 { String::new() } else { format!(":{line}") };
                     self.sink.line(format_args!("failed: {}{line}: {abridged}", self.script))?;
                 }

@@ -99,6 +99,7 @@ impl Runner {
             form,
             snapshots,
             on_finding,
+            verbosity,
             has_golden_files,
             spawner,
             interruption,
@@ -106,12 +107,12 @@ impl Runner {
             err,
         } = options;
         let mut trace = Trace::default();
-        let mut gap_output = GapOutput::new(err.clone(), script_name);
+        let mut gap_output = GapOutput::new(err.clone(), script_name, verbosity);
         gap_output.is_beside_output = shows_warnings_twice(&out, &err);
         // A transcript contains the warnings too. On a terminal the user would see them twice.
         let has_own_warnings = form == OutputForm::Plain || !gap_output.is_beside_output;
         if has_own_warnings {
-            trace.add(Box::new(Warnings::new(err.clone(), script_name, gap_output.source.clone())));
+            trace.add(Box::new(Warnings::new(err.clone(), script_name, gap_output.source.clone(), verbosity)));
         }
         match form {
             OutputForm::Plain => trace.add(Box::new(PlainOutput::for_script(out.clone(), snapshots, statements))),

@@ -15,6 +15,7 @@ mod failure_details;
 mod findings;
 mod fired_calls;
 mod health_checks;
+mod hidden_findings;
 mod hints;
 mod intercepts;
 mod late_responses;
@@ -389,7 +390,6 @@ impl Experiment {
             self.system.cluster().program_of(server).unwrap_or(&self.system.settings().server_program).clone();
         self.program_choice.note_restart();
         self.start_with(server, &program)?;
-        self.system.reconnect_clients(server)?;
         self.learn_agreement()
     }
 
@@ -438,6 +438,7 @@ impl Experiment {
         // A fallback may explain why the start has failed.
         self.report_all(self.system.cluster().host_fallbacks())?;
         started?;
+        self.system.reconnect_clients(node)?;
         // For a program with a network, real time was either chosen or reported as a fallback above.
         if was_virtual && program.networked().is_none() && self.system.cluster().goes_by_wall_clock() {
             self.warn(&RunWarning::SwitchToRealTime(node))?;

@@ -21,7 +21,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 
 use splitbrain_commands::{
     Command, CommandProgress, CommandSummary, OutputForm, RequestCheck, RunOptions, Runner, Statement, TABLE,
-    Transcript, TranscriptExplanations, check_at_prompt, check_in_block, nearest_command, overview,
+    Transcript, TranscriptExplanations, Verbosity, check_at_prompt, check_in_block, nearest_command, overview,
     reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
 };
 use splitbrain_core::base::input_text::typed;
@@ -228,7 +228,8 @@ impl Session {
         };
         let warnings = if shares_terminal { errors_in(OutputForm::Plain) } else { err.clone() };
         let explanations = TranscriptExplanations { out: transcript_out, err: errors_in(OutputForm::Transcript) };
-        let options = RunOptions { form: OutputForm::Plain, out: plain, err: warnings, ..options };
+        let options =
+            RunOptions { form: OutputForm::Plain, out: plain, err: warnings, verbosity: Verbosity::Full, ..options };
         let mut runner = Runner::new(options, NAME);
         runner.expect_verify();
         runner.expect_disk_faults(true);

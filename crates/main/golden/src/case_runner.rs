@@ -22,11 +22,11 @@ use crate::case_output::has_golden_files;
 use crate::command_lines::{accept_command, repeating_command, run_command, test_command};
 use crate::directory::interrupted;
 use crate::divergence::{Divergence, RunPair};
-use crate::evidence::ends_of_logs;
 use crate::excuses::{apply_marks, is_not_offered, why_not_tried};
 use crate::golden_output::GoldenOutput;
 use crate::header::GoldenKind;
 use crate::judge::CaseJudge;
+use crate::log_ends::ends_of_logs;
 use crate::marks::SearchMark;
 use crate::message_count::explain_count;
 use crate::mode::Mode;
@@ -146,7 +146,7 @@ impl CaseRunner<'_> {
         let record = if records.is_about_repeated { differing.unwrap_or(first) } else { first };
         if outcome.status.needs_evidence() {
             outcome.evidence.page = self.pages.map(|pages| pages.draw(self.starter, position, record, outcome));
-            outcome.evidence.logs = ends_of_logs(record, &outcome.stderr);
+            outcome.evidence.logs = ends_of_logs(record, &outcome.stderr, self.starter.suite.is_verbose);
         }
         // An interruption may have come during the drawing, and then no report would name a kept record.
         if self.is_shutting_down() {

@@ -4,18 +4,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use splitbrain_core::base::{ShellCommand, counted};
-use splitbrain_core::wording::log_in_words;
-use splitbrain_logs::is_shadow_legend;
+use splitbrain_core::base::ShellCommand;
 use splitbrain_orchestrator::Interruption;
-use splitbrain_process::last_lines;
-use splitbrain_record::{KeptRecords, node_logs, show_command, stacks_command};
+use splitbrain_record::{KeptRecords, show_command, stacks_command};
 
 use crate::divergence::Divergence;
 
-/// How much of the logs is shown: a report has many cases.
-const SERVERS_SHOWN: usize = 8;
-const LINES_SHOWN: usize = 10;
 /// How many runs get a page: the first ones in the order of the cases.
 pub(super) const MAX_PAGES: usize = 20;
 /// The size of all pages of runs together, in bytes.
@@ -108,29 +102,4 @@ pub enum MissingPage {
     /// `master show` failed.
     #[error("`master show` {0}")]
     NotDrawn(String),
-}
-
-/// Returns the last lines of each log. What a node wrote before it died is in `stderr` already.
-pub(super) fn ends_of_logs(record: &Path, stderr: &str) -> String {
-    let mut logs = Vec::new();
-    for (node, log) in node_logs(record) {
-        if !node.is_server() {
-            continue;
-        }
-        let lines = last_lines(&log, 0);
-        let lines = &lines[lines.len().saturating_sub(LINES_SHOWN)..];
-        let is_new = !lines.is_empty() && !stderr.contains(&lines.join("\n  | "));
-        // `stderr` has the useful part of a sanitizer's report.
-        let is_legend = matches!(lines, [.., before, last] if is_shadow_legend(before) && last.ends_with("==ABORTING"));
-        if is_new && !is_legend {
-            logs.push((splitbrain_record::name_in_record(record, node), lines.to_vec()));
-        }
-    }
-    let shown = logs.iter().take(SERVERS_SHOWN);
-    let mut text: String = shown.map(|(server, lines)| format!("{server}:{}\n", log_in_words(lines))).collect();
-    let more = logs.len().saturating_sub(SERVERS_SHOWN);
-    if more > 0 {
-        text.push_str(&format!("… and the logs of {}\n", counted(more as u64, "more server")));
-    }
-    text
 }

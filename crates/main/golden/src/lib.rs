@@ -39,6 +39,7 @@ mod header;
 mod ignore_file;
 mod judge;
 mod listing;
+mod log_ends;
 mod marks;
 mod matrix;
 mod message_count;

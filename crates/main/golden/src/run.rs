@@ -44,6 +44,8 @@ pub struct Suite {
     pub seeds: Option<RangeInclusive<u64>>,
     /// Whether the suite ends at the first case that fails.
     pub fails_fast: bool,
+    /// Whether a case reports every failure in full, and more of its servers' logs.
+    pub is_verbose: bool,
     /// Whether golden files are compared or written.
     pub mode: Mode,
     /// Whether the user is asked about each case that `--accept` would change.
@@ -135,6 +137,9 @@ impl RunStarter<'_> {
     /// Returns the arguments of `master run`.
     fn arguments(&self, case: &Case, seed: Option<u64>, record: &Path) -> Vec<OsString> {
         let mut arguments = vec!["--transcript".into(), "--for-test".into(), record.into()];
+        if self.suite.is_verbose {
+            arguments.push("--all-failures".into());
+        }
         // The case is decided as a whole, with the warnings of its comparison and of other seeds.
         let is_for_run = |option: &&String| *option != "--deny-warnings";
         arguments.extend(self.suite.run_options.iter().filter(is_for_run).map(OsString::from));

@@ -68,8 +68,8 @@ pub use run_error::{LimitReached, RunError};
 pub use runtime::{Capabilities, Runtime};
 pub use shown_block::{InspectedPage, ShownBlock};
 pub use simulation::{
-    Assertions, CallParty, CallTrap, Conduct, ConsoleWait, DiskExit, DurableLog, Interceptor, KnownAssertion,
-    LinkState, MessageStorm, NodeExit, OperationId, PacketAction, RequestAtConsole, START_TIME, SeenCall, SentMessages,
-    SimulatedCluster, StallLog, StartConfig, WatchId,
+    Assertions, CallParty, CallTrap, Conduct, ConsoleWait, CrashLosses, DiskExit, DurableLog, Interceptor,
+    KnownAssertion, LinkState, MessageStorm, NodeExit, OperationId, PacketAction, RequestAtConsole, START_TIME,
+    SeenCall, SentMessages, SimulatedCluster, StallLog, StartConfig, WatchId,
 };
 pub use system_parts::{ConsoleDescription, ConsoleLine, PartSource, StartKind, StartLine, SystemPart};

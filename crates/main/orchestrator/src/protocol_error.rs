@@ -354,6 +354,15 @@ impl Quoted {
         Self(format!("{} ({length} bytes)", Self::beginning_of(beginning)))
     }
 
+    /// Quotes a key or a value. Double quotes show that it is empty, or has white space at an end.
+    #[must_use]
+    pub fn value(text: &str) -> Self {
+        if !text.is_empty() && text.trim() == text {
+            return Self::new(text.as_bytes());
+        }
+        Self::new(format!("\"{text}\"").as_bytes())
+    }
+
     /// Quotes a sentence, which is cut only if it is much longer than the quote of a line.
     #[must_use]
     pub fn whole(text: &str) -> Self {

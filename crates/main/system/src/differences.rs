@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::ledger::BlockRecord;
 use splitbrain_core::store::Value;
-use splitbrain_orchestrator::ShownBlock;
+use splitbrain_orchestrator::{Quoted, ShownBlock};
 
 use crate::inspection::{StoreEntries, group_equal, names, quoted};
 
@@ -26,7 +26,7 @@ pub fn differing_keys(stores: &[(Vec<NodeName>, StoreEntries)]) -> Vec<String> {
         let values = group_equal(values);
         if values.len() > 1 {
             let values: Vec<_> = values.iter().map(|(servers, value)| value_on_servers(*value, servers)).collect();
-            lines.push(format!("key `{}` is {}", quoted(key), values.join(" and ")));
+            lines.push(format!("key `{}` is {}", Quoted::value(key), values.join(" and ")));
         }
     }
     lines
@@ -34,7 +34,7 @@ pub fn differing_keys(stores: &[(Vec<NodeName>, StoreEntries)]) -> Vec<String> {
 
 fn value_on_servers(value: Option<&Value>, servers: &[NodeName]) -> String {
     match value {
-        Some(value) => format!("`{}` on {}", quoted(&value.canonical().to_string()), names(servers)),
+        Some(value) => format!("`{}` on {}", Quoted::value(&value.canonical().to_string()), names(servers)),
         None => format!("missing on {}", names(servers)),
     }
 }

@@ -16,7 +16,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use splitbrain_commands::{
     OnFinding, OutputForm, PlainOutput, ResultsOutput, RunOptions, Script, ScriptFailure, ScriptOutcome,
-    SnapshotOutput, networked_program, run_script, snapshot_names,
+    SnapshotOutput, Verbosity, networked_program, run_script, snapshot_names,
 };
 use splitbrain_container::{
     ExceededLimit, GuardConfig, Guarded, NOBODY, Orphans, ResourceLimits, SandboxReport, encode_config,
@@ -191,9 +191,15 @@ fn failed(reason: &str) -> RunGrade {
 
 /// Returns the grade of a run that has failed for several reasons.
 fn failed_also(reason: &str, others: impl IntoIterator<Item = String>) -> RunGrade {
+    failed_because(reason, &[], others)
+}
+
+/// Returns the same, with the lines that explain the first reason.
+fn failed_because(reason: &str, explanation: &[String], others: impl IntoIterator<Item = String>) -> RunGrade {
     let shown = |reason: &str| visible(&beginning(reason, REASON_CHARACTERS));
+    let explanation = explanation.iter().map(|line| shown(line)).collect();
     let other_reasons = others.into_iter().take(MAX_OTHER_REASONS).map(|other| shown(&other)).collect();
-    RunGrade::Failed { reason: shown(reason), other_reasons, evidence: None }
+    RunGrade::Failed { reason: shown(reason), explanation, other_reasons, evidence: None }
 }
 
 /// Says how a golden file differs, without its path, which is the teacher's.
@@ -323,6 +329,7 @@ impl<'j> GradedRun<'j> {
             form: OutputForm::Transcript,
             snapshots: SnapshotOutput::Separate,
             on_finding: OnFinding::SkipRest,
+            verbosity: Verbosity::Full,
             has_golden_files: script.is_compared,
             spawner: Box::new(nodes.with_time(time).confined_by(Rc::clone(&boxes) as _)),
             interruption: interruption.clone(),
@@ -440,7 +447,12 @@ impl<'j> GradedRun<'j> {
         let reason = self.without_paths(&reason(&self.outcome, &diagram, &ends));
         let reason = if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason };
         let others = diagram.findings.iter().skip(1).map(|finding| self.without_paths(&finding.headline(&diagram)));
-        Ok(failed_also(&reason, others))
+        // The reason of a run that was stopped is not its first failure.
+        let first =
+            self.outcome.failures.first().filter(|_| diagram.findings.first().is_some_and(|it| it.line.is_some()));
+        let lines = first.into_iter().flat_map(|failure| failure.details.losses.iter().chain(&failure.explanation));
+        let explanation: Vec<_> = lines.map(|line| self.without_paths(line)).collect();
+        Ok(failed_because(&reason, &explanation, others))
     }
 
     /// Returns the worst gaps, unless the run has failed. They have no lines, because the teacher's file may be YAML.

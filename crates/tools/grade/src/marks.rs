@@ -81,6 +81,9 @@ pub enum RunGrade {
     Failed {
         /// The first thing that went wrong, in one line for the student.
         reason: String,
+        /// What may have caused it, line by line, as `master` explains a failure.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        explanation: Vec<String>,
         /// The further failures of the run, each in one line.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         other_reasons: Vec<String>,
@@ -114,7 +117,7 @@ impl fmt::Display for Points {
 }
 
 impl Gradebook {
-    /// Returns what all points rest on: `based on: 12 checks held; 0 golden files compared; 6 of 8 runs passed`.
+    /// Returns what all points rest on: `evidence: 12 checks held; 0 golden files compared; 6 of 8 runs passed`.
     #[must_use]
     pub fn basis_line(&self) -> String {
         let mut basis = Basis::default();
@@ -125,7 +128,7 @@ impl Gradebook {
             passed += script.passed();
             runs += script.runs.len() as u64;
         }
-        format!("based on: {basis}; {passed} of {} passed", counted(runs, "run"))
+        format!("evidence: {basis}; {passed} of {} passed", counted(runs, "run"))
     }
 
     /// Returns the gaps of all submissions.
@@ -161,7 +164,7 @@ impl Gradebook {
 impl ScriptMarks {
     /// Returns what the points rest on, or `None` if no run passed.
     pub(super) fn basis_line(&self) -> Option<String> {
-        (self.passed() > 0).then(|| format!("based on: {}", self.basis))
+        (self.passed() > 0).then(|| format!("evidence: {}", self.basis))
     }
 
     /// Returns a line for each warning.
@@ -203,7 +206,12 @@ mod tests {
 
     #[test]
     fn parts_of_points_are_rounded_only_when_they_are_written() {
-        let failed = RunGrade::Failed { reason: String::new(), other_reasons: Vec::new(), evidence: None };
+        let failed = RunGrade::Failed {
+            reason: String::new(),
+            explanation: Vec::new(),
+            other_reasons: Vec::new(),
+            evidence: None,
+        };
         let runs = vec![(1, RunGrade::Passed), (2, failed.clone()), (3, failed)];
         let third = ScriptMarks {
             name: String::new(),

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
+use splitbrain_commands::Verbosity;
 use splitbrain_core::base::{limits, whole_number};
 use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
@@ -50,6 +51,10 @@ pub struct RunArguments {
     /// Stop the script at its first failure, such as a failed `expect` command.
     #[arg(long)]
     pub fail_fast: bool,
+    /// Print every failure in full, as --transcript does. By default, only the first failure is explained, and the
+    /// others are counted.
+    #[arg(long)]
+    pub all_failures: bool,
     /// Exit with code 5 if a client operation gets no response, even under a fault, unless the script expects that (as
     /// in `! put c1 x 1`, where `!` means "must fail").
     #[arg(long)]
@@ -80,6 +85,20 @@ pub struct RunArguments {
     pub limits: WallLimits,
     #[command(flatten)]
     pub warnings: WarningOptions,
+}
+
+impl RunArguments {
+    /// Returns how much a script's run says on standard error. `master test` always needs a transcript.
+    pub fn verbosity(&self) -> Verbosity {
+        let is_for_test = self.for_test.is_some();
+        if self.all_failures || self.transcript && !is_for_test {
+            Verbosity::Full
+        } else if is_for_test {
+            Verbosity::Quiet
+        } else {
+            Verbosity::Brief
+        }
+    }
 }
 
 /// Which messages are printed on standard error, as nodes send and receive them.

@@ -53,6 +53,10 @@ pub struct TestArguments {
     /// Stop at the first case that fails, in the order of --list.
     #[arg(long, conflicts_with_all = ["writing", "golden"])]
     pub fail_fast: bool,
+    /// Print every failure of a case in full, with its notes, the ends of the servers' logs, and the commands that
+    /// debug it. Also name the checks that were skipped.
+    #[arg(long, short)]
+    pub verbose: bool,
     /// Kind of golden file to create: `transcript` (every command and its result), `printed` (only what the script
     /// prints), `results` (the results of operations, without times or logs) or `expectations` (no output; only the
     /// script's own checks apply). Existing golden files keep their kind [default: `transcript`; `results` with --system

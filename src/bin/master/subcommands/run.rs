@@ -9,8 +9,8 @@ use std::path::Path;
 use std::rc::Rc;
 
 use splitbrain_commands::{
-    OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, check, own_program, parse_checked,
-    run_script,
+    OnFinding, OutputForm, RunOptions, Script, ScriptOutcome, SnapshotOutput, Verbosity, check, own_program,
+    parse_checked, run_script,
 };
 use splitbrain_console::colour::{has_colours, run_output, standard_error, transcript_sink};
 use splitbrain_console::{PromptOutcome, prompt, redirect_output_to_terminal};
@@ -226,7 +226,8 @@ fn run_parsed(
         let outcome = run_script(&script, options, observers);
         after_run(&recording.record.nodes())?;
         recording.outcome.set(Some(outcome.clone()));
-        if let Some(unanswered) = &outcome.unanswered {
+        let is_summed_up = outcome.failures.is_empty() || arguments.verbosity() == Verbosity::Full;
+        if let Some(unanswered) = outcome.unanswered.as_ref().filter(|_| is_summed_up) {
             tell(format_args!("{UNANSWERED}{unanswered}"));
             if arguments.strict {
                 tell("undecided: --strict needs a response to every operation; put `!` before one that must time out");
@@ -371,8 +372,10 @@ fn recorded(
         let result = result.map(|end| final_verdict(&end.findings, end.stop, invocation.policy()));
         return report(reporter, recording.record, result, outcome, debug_command(None));
     }
-    for (check, reason) in outcome.iter().flat_map(|outcome| &outcome.omitted_checks) {
-        tell(format_args!("note: `verify all` skipped `{check}`: {reason}"));
+    if arguments.verbosity() == Verbosity::Full {
+        for (check, reason) in outcome.iter().flat_map(|outcome| &outcome.omitted_checks) {
+            tell(format_args!("note: `verify all` skipped `{check}`: {reason}"));
+        }
     }
     let mut end = result.unwrap_or_else(|error| RunEnd { findings: Vec::new(), stop: Some(explain(error)) });
     let pass = outcome.as_ref().and_then(pass_in_words);
@@ -401,8 +404,8 @@ fn recorded(
     Ok(verdict)
 }
 
-/// Keeps or removes the record, and prints the commands that repeat, debug and show the run. `debug_command` gets the
-/// directory of the record, if that is kept.
+/// Keeps or removes the record, and prints the command that shows it. A verbose run also prints those that repeat and
+/// debug it. `debug_command` gets the directory of the record, if that is kept.
 fn finish_record(
     recording: Recording,
     arguments: &RunArguments,
@@ -411,7 +414,9 @@ fn finish_record(
     debug_command: &dyn Fn(Option<&Path>) -> Option<String>,
     partly_shown_files: &[String],
 ) {
-    let is_worth_repeating = (verdict != Verdict::Passed || arguments.transcript) && !recording.out.is_closed();
+    let is_verbose = arguments.verbosity() == Verbosity::Full || source == RunSource::Prompt;
+    let is_of_interest = verdict != Verdict::Passed || arguments.transcript;
+    let is_worth_repeating = is_verbose && is_of_interest && !recording.out.is_closed();
     if matches!(source, RunSource::Script { .. }) && is_worth_repeating {
         tell(format_args!("repeat: {}", repeat_line(arguments)));
     }
@@ -427,15 +432,17 @@ fn finish_record(
             tell(format_args!("output: cat {}", shell_word(directory.join(file))));
         }
     }
+    if is_verbose && let Some(command) = directory.and_then(stacks_command) {
+        tell(format_args!("stacks: {command}"));
+    }
     match kept {
         Ok(Some(record)) => {
             if !record.is_whole {
                 tell(format_args!("the record omits part of the run; to record it all: {}", record_line(arguments)));
             }
-            print_stacks_command(Some(&record.path));
             tell(record);
         }
-        Ok(None) => print_stacks_command(arguments.out.as_deref()),
+        Ok(None) => {}
         Err(failure) => tell(format_args!("warning: {failure}")),
     }
 }
@@ -469,12 +476,6 @@ fn report(
     Ok(verdict)
 }
 
-fn print_stacks_command(record: Option<&Path>) {
-    if let Some(command) = record.and_then(stacks_command) {
-        tell(format_args!("stacks: {command}"));
-    }
-}
-
 fn create(path: &Path) -> Result<Sink, SystemError> {
     let file = File::create(path).map_err(SystemError::while_trying(|| format!("write {}", path.display())))?;
     Ok(Sink::new("a file", BufWriter::new(file)))
@@ -504,6 +505,7 @@ fn options(invocation: Invocation<'_>, recording: &Recording) -> RunOptions {
         form: if arguments.transcript { OutputForm::Transcript } else { OutputForm::Plain },
         snapshots: if compares_snapshots { SnapshotOutput::Separate } else { SnapshotOutput::Printed },
         on_finding: if arguments.fail_fast { OnFinding::SkipRest } else { OnFinding::Continue },
+        verbosity: arguments.verbosity(),
         has_golden_files: invocation.reporter.map_or(arguments.snapshots.is_some(), |it| it.request.has_golden_files),
         spawner: spawner(arguments.in_process, || {
             processes(nodes, &arguments.limits, &interruption)

@@ -253,7 +253,8 @@ pub fn explain_failed_write(
     command: &OperationCommand,
     error: &ErrorBody,
 ) -> Result<(), RunError> {
-    if experiment.expects_failure() {
+    // After `must`, the failure says why the result is unknown.
+    if experiment.expects_failure() || experiment.expects_success() && !error.code.is_definite() {
         return Ok(());
     }
     let reason = match (error.text.as_str(), error.code) {

@@ -39,9 +39,9 @@ impl Explainer<'_> {
         self.members.iter().find_map(|server| {
             let restart = self.journal.faults.last_restart(*server).filter(|restart| restart.event < before)?;
             let is_unconnected = self.journal.last_connection(*server)? < restart.event;
-            let at = restart.at;
+            let at = restart.at.in_words();
             is_unconnected
-                .then(|| format!("{server} has had no connection with another server since its restart at {at} s"))
+                .then(|| format!("{server} has had no connection with another server since its restart at {at}"))
         })
     }
 }

@@ -32,7 +32,7 @@ pub(super) fn describe_all(journal: &RunJournal, last: u64) -> Option<String> {
 /// Returns a line with the faults from `first` to `last`, if there were any.
 pub(super) fn describe_since(journal: &RunJournal, first: u64, last: u64) -> Option<String> {
     let faults = list(journal.faults.periods().iter().filter(|period| period.overlaps(first, last)))?;
-    Some(format!("faults since the first of these writes began: {faults}"))
+    Some(format!("faults since then: {faults}"))
 }
 
 /// The periods that one command has begun.
@@ -91,9 +91,9 @@ fn node_of(target: FaultTarget) -> Option<NodeName> {
 fn describe(CommandFaults { first, nodes, ended, is_partial }: &CommandFaults<'_>) -> String {
     let begun = first.begun.at;
     let time = match ended {
-        Some(ended) if *ended == begun => format!("at {begun} s"),
-        Some(ended) => format!("{begun} s to {ended} s"),
-        None => format!("since {begun} s"),
+        Some(ended) if *ended == begun => format!("at {}", begun.in_words()),
+        Some(ended) => format!("{} to {}", begun.in_words(), ended.in_words()),
+        None => format!("since {}", begun.in_words()),
     };
     let names: Vec<_> = nodes.iter().map(ToString::to_string).collect();
     let Some((line, text)) = &first.command else {

@@ -2,6 +2,7 @@
 
 use splitbrain_core::store::Operation;
 use splitbrain_core::wire::{Completion, ErrorCode};
+use splitbrain_orchestrator::Quoted;
 
 use crate::explanation::facts::{Explainer, FailureSubject};
 use crate::explanation::faults;
@@ -23,7 +24,9 @@ impl Explainer<'_> {
 
     fn explain_operation(&self, record: &OperationRecord) -> Vec<String> {
         let Some(begun) = record.begun else { return Vec::new() };
-        let mut lines = vec![format!("{} began at {} s, and {}", record.command(), begun.at, self.ending(record))];
+        let began = begun.at.in_words();
+        let mut lines = vec![format!("{} began at {began}, and {}", record.command(), self.ending(record))];
+        lines.extend(self.describe_doubt(record));
         let key = record.operation.key().to_string();
         let is_read = matches!(record.operation, Operation::Get { .. });
         lines.extend(match record.end.as_ref().map(|end| &end.completion) {
@@ -45,30 +48,39 @@ impl Explainer<'_> {
         lines
     }
 
+    /// Returns why the result of a write is unknown. The timeout of a built-in client says nothing new.
+    fn describe_doubt(&self, record: &OperationRecord) -> Option<String> {
+        let Completion::Error(error) = &record.end.as_ref()?.completion else { return None };
+        let is_informative = self.has_sockets || record.has_indefinite_error;
+        let is_in_doubt = record.written_value().is_some() && !error.code.is_definite();
+        let has_reason = is_in_doubt && is_informative && !error.text.is_empty();
+        has_reason.then(|| format!("the last attempt: {}", Quoted::whole(error.text.trim_end())))
+    }
+
     /// Returns how an operation has ended, as the end of a sentence about it.
     pub(super) fn ending(&self, record: &OperationRecord) -> String {
         let Some(OperationEnd { moment, completion, server, .. }) = &record.end else {
             return "had no response yet".to_owned();
         };
-        let at = moment.at;
+        let at = moment.at.in_words();
         let server = if self.knows_servers { *server } else { None };
         let by = server.map(|server| format!(" by {server}")).unwrap_or_default();
         let Completion::Error(error) = completion else {
             let verb = if record.written_value().is_some() { "acknowledged" } else { "answered" };
-            return format!("was {verb}{by} at {at} s");
+            return format!("was {verb}{by} at {at}");
         };
-        // A failed write has a warning of its own, with this text. The timeout of a built-in client says nothing new.
+        // The reason of a failed write is in a note, or on a line of its own. The timeout of a built-in client says nothing new.
         let is_informative = self.has_sockets || error.code != ErrorCode::TIMEOUT;
         let has_reason = is_informative && record.written_value().is_none() && !error.text.is_empty();
         let reason = if has_reason { format!(": {}", shown(&error.text)) } else { String::new() };
         match error.code {
             ErrorCode::TIMEOUT if record.has_indefinite_error => {
-                format!("got an error at {at} s, which leaves its result unknown")
+                format!("got an error at {at}, which leaves its result unknown")
             }
-            ErrorCode::TIMEOUT => format!("timed out at {at} s{reason}"),
+            ErrorCode::TIMEOUT => format!("timed out at {at}{reason}"),
             ErrorCode::NO_SERVER => format!("failed, because {} was not connected to any server", record.client),
-            ErrorCode::KEY_DOES_NOT_EXIST => format!("was answered{by} at {at} s, without a value"),
-            code => format!("was answered{by} at {at} s with {}{reason}", code.err_name()),
+            ErrorCode::KEY_DOES_NOT_EXIST => format!("was answered{by} at {at}, without a value"),
+            code => format!("was answered{by} at {at} with {}{reason}", code.err_name()),
         }
     }
 

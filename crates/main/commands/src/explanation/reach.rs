@@ -130,7 +130,9 @@ impl Explainer<'_> {
         Some(match shortages.into_iter().max_by_key(|shortage| shortage.ended.0 - shortage.begun.0) {
             None => self.describe_available_servers(record, &self.topology_at(record.last_event())),
             Some(shortage) if shortage.begun == begun.at && shortage.ended == end => shortage.description,
-            Some(Shortage { description, begun, ended }) => format!("from {begun} s to {ended} s, {description}"),
+            Some(Shortage { description, begun, ended }) => {
+                format!("from {} to {}, {description}", begun.in_words(), ended.in_words())
+            }
         })
     }
 
@@ -170,7 +172,7 @@ impl Explainer<'_> {
         let goal = match self.own_server(record) {
             Some(server) => format!("its server {server}"),
             None if self.needed == ServersNeeded::Quorum => {
-                format!("a quorum of {} of the {} members", self.quorum, self.members.len())
+                format!("a quorum ({} of {} members)", self.quorum, self.members.len())
             }
             None => listed(&reached),
         };
@@ -179,7 +181,7 @@ impl Explainer<'_> {
             return format!("{client} could reach {}{obstacles}, and {goal} only through forwarding", listed(&reached));
         }
         let caveat = if self.knows_servers { "" } else { ", but its program chooses which servers it asks" };
-        format!("no cut, death or pause kept {client} from {goal}{caveat}")
+        format!("{client} was not cut off from {goal}{caveat}")
     }
 
     /// Returns the only server that the client could use, if there is one.

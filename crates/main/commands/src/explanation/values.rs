@@ -2,10 +2,11 @@
 
 use splitbrain_core::base::NodeName;
 use splitbrain_core::wire::{Completion, ErrorCode};
+use splitbrain_orchestrator::Quoted;
 
 use crate::explanation::facts::{Explainer, ServersNeeded};
 use crate::explanation::faults;
-use crate::explanation::journal::{LATEST_EVENT, OperationRecord, shown};
+use crate::explanation::journal::{LATEST_EVENT, OperationRecord};
 
 /// The most writes that are named as the possible sources of a value.
 const MAX_SOURCES: usize = 3;
@@ -46,7 +47,7 @@ impl<'j> Explainer<'j> {
         let (refused, sources): (Vec<_>, Vec<_>) = with_value.into_iter().partition(|write| is_refused(write));
         let mut named = sources[sources.len().saturating_sub(MAX_SOURCES)..].to_vec();
         let mut lines = Vec::new();
-        match (value.map(shown), &sources[..], refused.last()) {
+        match (value.map(Quoted::value), &sources[..], refused.last()) {
             (Some(value), [source], _) => {
                 lines.push(format!("`{value}` was written by {}", self.describe_write(source)));
             }
@@ -58,8 +59,12 @@ impl<'j> Explainer<'j> {
                 lines.push(format!("`{value}` is only in a refused write: {}", self.describe_write(write)));
                 named.push(write);
             }
-            (Some(value), [], None) => lines.push(self.describe_absence(&format!("`{value}` to `{}`", shown(key)))),
-            (None, ..) if writes.all.is_empty() => lines.push(self.describe_absence(&format!("`{}`", shown(key)))),
+            (Some(value), [], None) => {
+                lines.push(self.describe_absence(&format!("`{value}` to `{}`", Quoted::value(key))))
+            }
+            (None, ..) if writes.all.is_empty() => {
+                lines.push(self.describe_absence(&format!("`{}`", Quoted::value(key))))
+            }
             (None, ..) => {}
         }
         self.describe_other_writes(&writes, &mut named, &mut lines);
@@ -209,10 +214,10 @@ impl<'j> Explainer<'j> {
             return text;
         }
         if let Some((server, applied)) = write.applied {
-            text += &format!("; {server} first had its value at {} s", applied.at);
+            text += &format!("; {server} first had its value at {}", applied.at.in_words());
         }
         if let Some(late) = write.acknowledged_late {
-            text += &format!("; {} got a late acknowledgment at {} s", write.client, late.at);
+            text += &format!("; {} got a late acknowledgment at {}", write.client, late.at.in_words());
         }
         text
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use splitbrain_core::base::NodeName;
 use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::FailureKind;
 use splitbrain_orchestrator::HungThread;
@@ -57,6 +58,8 @@ impl fmt::Display for ScriptFailure {
 pub struct FailureDetails {
     /// What tells it from other failures of its kind.
     pub identity: FailureIdentity,
+    /// The node at which a program or a command has failed.
+    pub node: Option<NodeName>,
     /// What else its ID covers, so that accepting one failure hides no other. Shrinking may change it, because it also
     /// has the retries that a command logs.
     pub particulars: String,

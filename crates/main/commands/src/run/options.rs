@@ -5,6 +5,7 @@ use splitbrain_orchestrator::{Interruption, Spawner};
 use splitbrain_protocols::Protocol;
 
 use crate::output::SnapshotOutput;
+use crate::verbosity::Verbosity;
 
 /// The options of a run.
 pub struct RunOptions {
@@ -18,6 +19,8 @@ pub struct RunOptions {
     pub snapshots: SnapshotOutput,
     /// Whether the run continues after a finding.
     pub on_finding: OnFinding,
+    /// How much is written to `err`.
+    pub verbosity: Verbosity,
     /// Whether the output is compared with golden files, which then rely on all that the script asks for.
     pub has_golden_files: bool,
     /// Starts nodes, as processes or in memory.
@@ -40,6 +43,7 @@ impl RunOptions {
             form: OutputForm::Plain,
             snapshots: SnapshotOutput::Printed,
             on_finding: OnFinding::Continue,
+            verbosity: Verbosity::Full,
             has_golden_files: false,
             spawner,
             interruption: interruption.clone(),

@@ -47,7 +47,11 @@ fn run_to_end(mut runner: Runner, script: &Script, err: &Sink) -> ScriptOutcome 
     // As in `master < script | head`, a closed pipe needs no message.
     let has_reader_left = matches!(&result, Err(RunError::System(error)) if error.is_closed_output());
     let mut outcome = runner.outcome(&result);
+    if !has_reader_left {
+        runner.experiment.print_hidden_findings();
+    }
     if !has_reader_left && let Some(reason) = outcome.stopped.as_ref() {
+        let reason = runner.experiment.verbosity().shorten_logs(reason);
         // An error is ignored here: if standard error is closed, nobody can be told.
         let _ = err.line(format_args!("error: {reason}"));
     }

@@ -23,6 +23,10 @@ const MAX_EXPLANATIONS: usize = 200;
 /// The advised election timeout is this many round trips.
 const ROUND_TRIPS_PER_ELECTION: u64 = 3;
 
+/// What a script gets without having asked for it, because gossip is the default.
+const GOSSIP: &str =
+    "the servers run gossip, which repairs lost messages only at `stabilize`; `cluster` takes `protocol=raft` too";
+
 /// The journal of a run, and what the terminal has shown of it.
 #[derive(Default)]
 pub struct Explanations {
@@ -66,7 +70,7 @@ impl Explanations {
             Some(earlier) if is_log => {
                 format!("{first}\n  its log differs only in numbers from that above, at line {earlier}")
             }
-            Some(earlier) => format!("{first}\n  the details are those above, at line {earlier}"),
+            Some(earlier) => format!("{first}\n  see the details above, at line {earlier}"),
             None => text.to_owned(),
         }
     }
@@ -80,7 +84,7 @@ impl Explanations {
                 // The first line of a failure's explanation has the times of its own operation.
                 let end = self.earlier_line(rest.join("\n"), line);
                 match (whole, end) {
-                    (Some(earlier), _) => vec![format!("the explanation is that above, at line {earlier}")],
+                    (Some(earlier), _) => vec![format!("see the explanation above, at line {earlier}")],
                     (None, Some(earlier)) if rest.len() > 1 => {
                         vec![first.clone(), format!("the rest is as above, at line {earlier}")]
                     }
@@ -149,7 +153,7 @@ impl Experiment {
             return Vec::new();
         }
         let now = self.system.cluster().next_event_number();
-        self.explain_with(|experiment, journal| {
+        let mut lines = self.explain_with(|experiment, journal| {
             let wrong = problem.and_then(|problem| journal.operation_of(*problem.wrong.last()?));
             let follows_checker = subject.is_none();
             if let Some(subject) = subject.or(wrong.map(FailureSubject::Operation)) {
@@ -170,7 +174,17 @@ impl Experiment {
             let mut lines = if is_of_check { explainer.describe_all_connections() } else { Vec::new() };
             lines.extend(explainer.describe_faults(first, last));
             lines
-        })
+        });
+        if is_of_check && self.runs_gossip() {
+            lines.push(GOSSIP.to_owned());
+        }
+        lines
+    }
+
+    fn runs_gossip(&self) -> bool {
+        let settings = self.system.settings();
+        let is_built_in = settings.server_program.spec().is_none() && !settings.has_own_machine();
+        is_built_in && self.consistency() == Consistency::Eventual && !self.system.joined_servers().is_empty()
     }
 
     /// Returns the event in which the last acknowledged write of a key began, if a failed read has not found its value.

@@ -42,6 +42,7 @@ impl FailureDetails {
         let shown = |line| on_one_line(&beginning(&expand_tabs(line), MAX_LINE_CHARACTERS)).into_owned();
         Self {
             identity: FailureIdentity { line: line.to_owned(), service: service_of(node, services), end, messages },
+            node: Some(node),
             output: telling_lines(&text).into_iter().map(shown).collect(),
             particulars,
             verbatim: text,
@@ -63,7 +64,8 @@ impl FailureDetails {
             }
             _ => return None,
         };
-        Some(Self { identity: FailureIdentity { service: service_of(*node, services), ..identity }, ..Self::default() })
+        let identity = FailureIdentity { service: service_of(*node, services), ..identity };
+        Some(Self { identity, node: Some(*node), ..Self::default() })
     }
 }
 

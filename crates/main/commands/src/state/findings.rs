@@ -13,6 +13,7 @@ use splitbrain_core::wording::RunWarning;
 
 use crate::judge::{LineRole, RenderedViolation};
 use crate::state::{Experiment, MessageSource, MessageTally};
+use crate::verbosity::Verbosity;
 use splitbrain_orchestrator::{RunError, SimulatedCluster};
 
 /// Where gaps are printed.
@@ -26,12 +27,15 @@ pub struct GapOutput {
     pub(super) annotated: MessageTally,
     /// The source of the latest of them, shared with the observer that prints them.
     pub source: Rc<RefCell<MessageSource>>,
+    pub(super) verbosity: Verbosity,
+    /// The lines of the undecided findings that were not printed.
+    pub(super) hidden_undecided: Vec<Option<usize>>,
 }
 
 impl GapOutput {
     /// Creates an output that prints gaps to `err`.
-    pub fn new(err: Sink, script_name: &str) -> Self {
-        Self { output: Some((err, script_name.to_owned())), ..Self::default() }
+    pub fn new(err: Sink, script_name: &str, verbosity: Verbosity) -> Self {
+        Self { output: Some((err, script_name.to_owned())), verbosity, ..Self::default() }
     }
 
     /// Returns the same output, to which nothing has been printed.
@@ -40,6 +44,7 @@ impl GapOutput {
             output: self.output.clone(),
             is_beside_output: self.is_beside_output,
             source: Rc::clone(&self.source),
+            verbosity: self.verbosity,
             ..Self::default()
         }
     }
@@ -49,6 +54,11 @@ impl Experiment {
     /// Returns standard error and the name of the script, unless an earlier attempt has printed this part of the run.
     pub fn error_output(&self) -> Option<&(Sink, String)> {
         if self.system.cluster().is_repeating() { None } else { self.gap_output.output.as_ref() }
+    }
+
+    /// Returns how much standard error says.
+    pub fn verbosity(&self) -> Verbosity {
+        self.gap_output.verbosity
     }
 
     /// Reports a finding, by default at the current command. A message that names servers is [rendered](Self::render).
@@ -125,7 +135,7 @@ impl Experiment {
             return if is_new { self.print_finding(&whole) } else { Ok(()) };
         }
         let line = finding.line.unwrap_or_default();
-        let is_printed = self.count_message(line, &whole.to_string());
+        let is_printed = self.count_message(line, &whole.to_string()) && self.admit(&whole);
         let explanation = &if is_printed { self.explanations.abridge(line, explanation) } else { String::new() };
         self.system.cluster_mut().record(ScriptEvent::Warning { finding: &finding, details, explanation })?;
         if is_printed {
@@ -141,9 +151,21 @@ impl Experiment {
         self.on_behalf_of(self.current().cloned(), |experiment| experiment.report_rendered(check, violation, None))
     }
 
+    /// Returns whether a finding is printed at the run's verbosity, and otherwise counts it.
+    fn admit(&mut self, finding: &Finding) -> bool {
+        let is_shown = self.gap_output.verbosity.shows(finding.severity, self.has_failure());
+        if !is_shown && finding.is_undecided() {
+            self.gap_output.hidden_undecided.push(finding.line);
+        }
+        is_shown
+    }
+
     /// Prints a finding that is no event.
     fn print_finding(&mut self, finding: &Finding) -> Result<(), RunError> {
         self.system.cluster_mut().publish_gap(finding);
+        if !self.admit(finding) {
+            return Ok(());
+        }
         if let Some((err, script)) = self.error_output() {
             err.line(finding.in_script(script))?;
         }

@@ -11,7 +11,7 @@ use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::supervisor::{PausedThread, SpinLoop};
 
-use splitbrain_orchestrator::SimulatedCluster;
+use splitbrain_orchestrator::{CrashLosses, SimulatedCluster};
 
 /// The most different exceptions that are reported in a run.
 const MAX_EXCEPTIONS: usize = 3;
@@ -40,15 +40,45 @@ pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
     )
 }
 
-fn describe_losses(read: &[DiskLoss], unread: &[DiskLoss]) -> String {
-    if read.is_empty() {
-        return format!("{}, for lack of `fsync`", DiskLoss::summary(unread));
+/// What the crashes of some servers have lost in the same files.
+struct LossStory {
+    /// The files that were read afterwards, or else all.
+    files: BTreeSet<String>,
+    /// What the first server has lost.
+    text: String,
+    servers: Vec<NodeName>,
+    /// The servers that have lost other amounts.
+    similar: Vec<NodeName>,
+}
+
+impl LossStory {
+    fn of(server: NodeName, known: &CrashLosses) -> Self {
+        let mut losses = known.losses.clone();
+        let is_read = |loss: &DiskLoss| known.read_files.contains(&loss.file);
+        let mut remark = String::new();
+        if losses.iter().any(is_read) {
+            let unread: BTreeSet<_> = losses.iter().filter(|loss| !is_read(loss)).map(|loss| &loss.file).collect();
+            remark += ", in files that were read afterwards";
+            if !unread.is_empty() {
+                remark += &format!("; it also lost changes to {}", counted(unread.len() as u64, "other file"));
+            }
+            losses.retain(is_read);
+        }
+        Self {
+            files: losses.iter().map(|loss| loss.file.clone()).collect(),
+            text: format!("{}, for lack of `fsync`{remark}", DiskLoss::summary(&losses)),
+            servers: vec![server],
+            similar: Vec::new(),
+        }
     }
-    let mut text = format!("{}, for lack of `fsync`, in files that were read afterwards", DiskLoss::summary(read));
-    if !unread.is_empty() {
-        text += &format!("; it also lost {}", DiskLoss::summary(unread));
+
+    fn describe(&self) -> String {
+        let mut text = format!("the crash of {} lost {}", listed(&self.servers), self.text);
+        if !self.similar.is_empty() {
+            text += &format!("; {} lost changes to the same files", listed(&self.similar));
+        }
+        text
     }
-    text
 }
 
 fn after_comma(text: Option<&str>) -> String {
@@ -105,29 +135,26 @@ impl Hints {
         gaps
     }
 
-    /// Returns what new crashes have lost, beginning with the files that were read afterwards.
+    /// Returns what new crashes have lost. The loss of a server that has not run since can explain nothing.
     pub fn take_losses(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
-        let mut servers_by_loss: Vec<(String, Vec<NodeName>)> = Vec::new();
+        let mut stories: Vec<LossStory> = Vec::new();
         let mut first_with_lost_setup = None;
-        for (server, known) in &cluster.conduct().crash_losses {
+        for (server, known) in cluster.conduct().crash_losses.iter().filter(|(_, known)| known.has_restarted) {
             if self.reported_losses.insert(*server, known.crashes) == Some(known.crashes) {
                 continue;
             }
-            let (read, unread): (Vec<_>, Vec<_>) =
-                known.losses.iter().cloned().partition(|loss| known.read_files.contains(&loss.file));
             let installed = cluster.installation_calls(*server).unwrap_or(0);
             if known.losses.iter().flat_map(|loss| &loss.calls).any(|call| *call <= installed) {
                 first_with_lost_setup.get_or_insert(*server);
             }
-            let text = describe_losses(&read, &unread);
-            match servers_by_loss.iter_mut().find(|(other, _)| *other == text) {
-                Some((_, servers)) => servers.push(*server),
-                None => servers_by_loss.push((text, vec![*server])),
+            let story = LossStory::of(*server, known);
+            match stories.iter_mut().find(|other| other.files == story.files) {
+                Some(other) if other.text == story.text => other.servers.push(*server),
+                Some(other) => other.similar.push(*server),
+                None => stories.push(story),
             }
         }
-        let describe =
-            |(text, servers): &(String, Vec<NodeName>)| format!("the crash of {} lost {text}", listed(servers));
-        let mut hints: Vec<_> = servers_by_loss.iter().take(MAX_LOSS_HINTS).map(describe).collect();
+        let mut hints: Vec<_> = stories.iter().take(MAX_LOSS_HINTS).map(LossStory::describe).collect();
         hints.extend(first_with_lost_setup.map(|server| {
             format!(
                 "{server} wrote some of that before it was first ready; if that is its installation, put \

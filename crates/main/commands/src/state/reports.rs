@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use splitbrain_core::base::{NodeName, limits};
-use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::finding::{Code, Finding, Severity};
 use splitbrain_core::ledger::chain::{verify, verify_links};
 use splitbrain_core::trace::{FailureKind, Problem, ScriptEvent};
 use splitbrain_core::wire::drive::{DriveResponse, DriveStatus};
@@ -47,6 +47,8 @@ pub struct Reports {
     buffer: Option<Vec<BufferedOutput>>,
     /// The details of the failure that the current command is about to report.
     pub(super) details: Option<FailureDetails>,
+    /// What else may explain that failure, line by line.
+    possible_causes: Vec<String>,
     /// The names of the workloads whose kinds of requests servers have got, from any command.
     tested_workloads: BTreeSet<&'static str>,
     /// What a test gets back, while its orders run. An observer could not collect this, because reruns mute the trace.
@@ -254,6 +256,11 @@ impl Experiment {
         self.reports.details = Some(details);
     }
 
+    /// Sets what may explain the failure that the current command is about to report.
+    pub fn set_possible_causes(&mut self, causes: Vec<String>) {
+        self.reports.possible_causes = causes;
+    }
+
     /// Notes that servers get the requests of the workload with this name.
     pub fn note_tested_workload(&mut self, name: &'static str) {
         self.reports.tested_workloads.insert(name);
@@ -452,15 +459,26 @@ impl Experiment {
     ) -> Result<(), RunError> {
         let RenderedViolation { finding, kind, mut problems } = violation;
         let certificate_error = self.system.node_commands_mut().certificate_error.take();
+        let possible_causes = std::mem::take(&mut self.reports.possible_causes);
         if self.expects_failure() {
             return self.fail_as_expected(|| finding);
         }
-        let text = self.system.with_service_names(|cluster| cluster.explain_by_sanitizers(&finding.to_string()));
+        let message = finding.to_string();
+        let symptom = self.system.with_service_names(|cluster| cluster.explain_by_sanitizers(&message));
+        // The report of a sanitizer is the cause, and has been shortened already.
+        let shown_symptom = if symptom != message {
+            symptom.clone()
+        } else if kind == FailureKind::Command {
+            self.verbosity().shorten_logs(&message)
+        } else {
+            self.verbosity().shorten_problems(&message)
+        };
         let services = &self.system.settings().services;
         let (hints, cause) = services.describe(|| self.hints.for_finding(self.system.cluster(), certificate_error));
         let losses = services.describe(|| self.hints.take_losses(self.system.cluster()));
-        let lost: String = losses.iter().map(|line| format!("\n  {line}")).collect();
-        let text = &(text + &lost + &hints);
+        let mut causes: String = possible_causes.iter().chain(&losses).map(|line| format!("\n  {line}")).collect();
+        causes += &hints;
+        let text = &(symptom + &causes);
         let line = self.current_line();
         let operands = finding.operands;
         let mut finding = Finding::new(finding.code, text).at(line);
@@ -468,7 +486,8 @@ impl Experiment {
         let check = check.to_owned();
         let summary = problems.first().and_then(|problem| problem.summary.clone());
         let mut details = self.take_details(&check, &kind);
-        let is_printed = self.count_message(line, text);
+        let is_new = self.count_message(line, text);
+        let is_printed = is_new && self.verbosity().shows(Severity::Failure, self.has_failure());
         let is_about_operation = matches!(kind, FailureKind::Command | FailureKind::FailedProbe { .. });
         let subject = self.explanations.subject.take_if(|_| is_about_operation && program.is_none());
         if let (Some(subject), [problem]) = (&subject, &mut problems[..]) {
@@ -476,10 +495,13 @@ impl Experiment {
         }
         let shown = &problems[..problems.len().min(Problem::MAX_SHOWN)];
         let explanation = self.explain_failure(subject, problems.first(), program.is_none());
-        let abridged =
-            if is_printed { self.abridge_failure(line, text, program.is_some(), &explanation) } else { String::new() };
+        let abridged = if is_printed {
+            self.abridge_failure(line, &(shown_symptom + &causes), program.is_some(), &explanation)
+        } else {
+            String::new()
+        };
         let is_hang = program == Some(ProgramFailure::NotReady);
-        let stacks = if is_printed { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
+        let stacks = if is_new { self.save_stacks(text, is_hang, None) } else { StackDigest::default() };
         details.hung = stacks.hung;
         details.losses = losses;
         details.fired_calls =

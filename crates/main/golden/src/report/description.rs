@@ -20,9 +20,6 @@ use crate::outcome::{
 };
 use crate::suite::Summary;
 
-/// How many lines of standard error are shown, from its beginning and from its end.
-const STDERR_LINES_SHOWN: usize = 20;
-
 /// The heading of [`left_out_scripts`].
 pub(super) const LEFT_OUT: &str = "not run";
 
@@ -45,7 +42,7 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
         && evidence.records.is_some()
         && evidence.divergence.as_ref().is_some_and(|divergence| divergence.origin.is_some());
     let logs = if is_located { Vec::new() } else { visible_text(&evidence.logs) };
-    let messages = without_middle(visible_text(stderr));
+    let messages = visible_text(stderr);
     let mut details = Vec::new();
     // Warnings may precede the failure, and the log of a server that died may name the cause.
     if let Some(cause) = cause(outcome).map(|cause| visible(&cause))
@@ -81,16 +78,6 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
         details.push(Detail::Output(logs));
     }
     details
-}
-
-/// Replaces the lines in the middle of a long text by their number.
-fn without_middle(mut lines: Vec<String>) -> Vec<String> {
-    let more = lines.len().saturating_sub(2 * STDERR_LINES_SHOWN);
-    // Replacing a single line would save nothing.
-    if more > 1 {
-        lines.splice(STDERR_LINES_SHOWN..STDERR_LINES_SHOWN + more, [format!("… {more} more lines")]);
-    }
-    lines
 }
 
 /// Returns the commands that accept, repeat and explain a case, each with its label. `shows` follow the one that
@@ -176,9 +163,9 @@ fn subject_in_words(subject: &TestedServers) -> String {
     }
 }
 
-/// Returns what the verdict of a suite rests on: `based on: 5 checks held; 3 golden files compared; 2 cases run`.
+/// Returns what the verdict of a suite rests on: `evidence: 5 checks held; 3 golden files compared; 2 cases run`.
 pub(super) fn basis(summary: &Summary) -> String {
-    let mut line = format!("based on: {}; {}", summary.basis, counted(summary.cases_run() as u64, "case"));
+    let mut line = format!("evidence: {}; {}", summary.basis, counted(summary.cases_run() as u64, "case"));
     if summary.extra_seeds > 0 {
         line += &format!(" and {}", counted(summary.extra_seeds, "extra seed"));
     }

@@ -43,6 +43,7 @@ pub struct HumanReporter {
     /// The width at which sentences are wrapped, in columns.
     width: usize,
     name_width: usize,
+    is_verbose: bool,
     /// Details of the failures, printed at the end.
     problems: FailureGroups<String>,
     /// The warnings of the last case.
@@ -60,10 +61,17 @@ impl HumanReporter {
             out,
             width,
             name_width: 0,
+            is_verbose: false,
             problems: FailureGroups::new(),
             last_warnings: Vec::new(),
             new_types: Vec::new(),
         }
+    }
+
+    /// Makes the report name all commands for a failure, and the checks that were skipped.
+    #[must_use]
+    pub fn verbose(self, is_verbose: bool) -> Self {
+        Self { is_verbose, ..self }
     }
 
     fn case_line(&self, style: Style, status: &str, case: &Case, rest: &str) -> Result<(), SystemError> {
@@ -83,7 +91,10 @@ impl HumanReporter {
             }
         }
         for (label, command) in commands(outcome, &outcome.evidence.show_commands()) {
-            lines.push(format!("  {label}: {command}"));
+            // The command that repeats the run prints these too.
+            if self.is_verbose || !["debug", "stacks"].contains(&label) {
+                lines.push(format!("  {label}: {command}"));
+            }
         }
         lines.join("\n")
     }
@@ -189,7 +200,7 @@ impl Reporter for HumanReporter {
         }
         let mut lines = suite_warnings(summary);
         lines.extend(summary.notes.iter().map(|note| format!("note: {note}")));
-        for (check, (case, reason)) in &summary.skipped_checks {
+        for (check, (case, reason)) in summary.skipped_checks.iter().filter(|_| self.is_verbose) {
             lines.push(visible(&format!("note: `{check}` was skipped, first in {case}: {reason}")));
         }
         if summary.has_denied_warnings() {

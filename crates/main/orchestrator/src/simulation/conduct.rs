@@ -63,6 +63,8 @@ pub struct Conduct {
 pub struct CrashLosses {
     /// How many crashes have lost any.
     pub crashes: u64,
+    /// Whether the server has started again since the first of them.
+    pub has_restarted: bool,
     /// Oldest first.
     pub losses: Vec<DiskLoss>,
     /// The files among those that were read afterwards, or found missing.
@@ -152,6 +154,12 @@ impl Conduct {
         known.crashes += 1;
         let room = MAX_LOSSES - known.losses.len();
         known.losses.extend(losses.into_iter().take(room));
+    }
+
+    pub(super) fn note_start(&mut self, node: NodeName) {
+        if let Some(known) = self.crash_losses.get_mut(&node) {
+            known.has_restarted = true;
+        }
     }
 
     pub(super) fn note_loss_read(&mut self, node: NodeName, file: String) {

@@ -167,6 +167,7 @@ impl SimulatedCluster {
         }
         self.open_console(name);
         self.watch_conduct(name, program);
+        self.conduct.note_start(name);
         self.record(Event::Node(name, NodeEvent::Started { incarnation, program: program.as_run_by(name.kind) }))?;
         if let Some(plan) = program.threads_of(name) {
             self.record(Event::Node(name, NodeEvent::ThreadsPlanned(&plan)))?;

@@ -89,7 +89,7 @@ mod watches;
 
 pub use assertions::{Assertions, KnownAssertion};
 pub use call_traps::{CallParty, CallTrap, Interceptor, PacketAction, SeenCall};
-pub use conduct::{Conduct, MessageStorm};
+pub use conduct::{Conduct, CrashLosses, MessageStorm};
 pub use consoles::ConsoleWait;
 pub use endpoints::RequestAtConsole;
 pub use lifecycle::StartConfig;

@@ -38,6 +38,17 @@ impl Span {
     }
 }
 
+impl Time {
+    /// Returns the time as a message gives it: in seconds, rounded to a millisecond, as in `8.0 s` or `0.33 s`.
+    #[must_use]
+    pub fn in_words(self) -> String {
+        let milliseconds = self.0.saturating_add(500) / 1_000;
+        let fraction = format!("{:03}", milliseconds % 1_000);
+        let digits = fraction.trim_end_matches('0').len().max(1);
+        format!("{}.{} s", milliseconds / 1_000, &fraction[..digits])
+    }
+}
+
 impl Add<Span> for Time {
     type Output = Self;
     fn add(self, span: Span) -> Self {

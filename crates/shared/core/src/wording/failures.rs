@@ -133,12 +133,19 @@ impl Disagreement {
     }
 }
 
-/// Returns `s1 = s2 differs from s3`.
+/// Returns `s1, s2 differ from s3`.
 fn joined(components: &[DigestGroups]) -> String {
     let group = |(names, has_digest): &(Vec<NodeName>, bool)| {
-        if *has_digest { separated(names, " = ") } else { listed(names) + " without a digest" }
+        if *has_digest { listed(names) } else { listed(names) + " without a digest" }
     };
-    let component = |groups: &DigestGroups| groups.iter().map(group).collect::<Vec<_>>().join(" differs from ");
+    let component = |groups: &DigestGroups| {
+        let [first, others @ ..] = &groups[..] else { return String::new() };
+        if others.is_empty() {
+            return group(first);
+        }
+        let verb = if first.0.len() == 1 { "differs" } else { "differ" };
+        format!("{} {verb} from {}", group(first), others.iter().map(group).collect::<Vec<_>>().join(" and from "))
+    };
     components.iter().map(component).collect::<Vec<_>>().join("; ")
 }
 

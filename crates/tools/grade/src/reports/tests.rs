@@ -16,6 +16,7 @@ const HOSTILE: &str = "=1+1,\"<img src=x>\"\r\n::error::\u{1b}[2J\u{202e}##[noti
 fn failed(reason: &str, evidence: &str) -> RunGrade {
     RunGrade::Failed {
         reason: reason.to_owned(),
+        explanation: Vec::new(),
         other_reasons: Vec::new(),
         evidence: (!evidence.is_empty()).then(|| evidence.into()),
     }
@@ -153,7 +154,11 @@ fn paths_are_encoded_for_links_and_quoted_for_shells() {
     let evidence = Some(OsStr::from_bytes(b"-a b#?/\xff").into());
     let marks = submission(
         "javascript:é%",
-        &[(0, 1, RunGrade::Failed { reason: String::new(), other_reasons: Vec::new(), evidence })],
+        &[(
+            0,
+            1,
+            RunGrade::Failed { reason: String::new(), explanation: Vec::new(), other_reasons: Vec::new(), evidence },
+        )],
     );
     assert!(text::report(&marks).contains(r"master $'./-a b\043\077/\377/script.txt' --seed "));
     let book = Gradebook { submissions: vec![marks] };

@@ -21,14 +21,15 @@ pub(super) const NO_GRADE_ADVICE: &str =
 pub(super) struct FailedRuns<'a> {
     pub(super) seeds: Vec<u64>,
     pub(super) reason: String,
+    pub(super) explanation: &'a [String],
     pub(super) other_reasons: &'a [String],
     pub(super) evidence: Option<&'a Path>,
 }
 
 impl FailedRuns<'_> {
-    /// Returns a line for each failure after the first.
+    /// Returns the explanation of the first failure, and a line for each further one.
     pub(super) fn other_lines(&self) -> impl Iterator<Item = String> {
-        self.other_reasons.iter().map(|reason| format!("also: {reason}"))
+        self.explanation.iter().cloned().chain(self.other_reasons.iter().map(|reason| format!("also: {reason}")))
     }
 
     /// Returns `seed 2` or `seeds 1, 2, 3`.
@@ -43,16 +44,23 @@ impl FailedRuns<'_> {
 pub(super) fn failed_runs(script: &ScriptMarks) -> Vec<FailedRuns<'_>> {
     let mut failures: Vec<FailedRuns<'_>> = Vec::new();
     for (seed, grade) in &script.runs {
-        let (reason, other_reasons, evidence) = match grade {
+        let seeds = vec![*seed];
+        let runs = match grade {
             RunGrade::Passed => continue,
-            RunGrade::Failed { reason, other_reasons, evidence } => {
-                (reason.clone(), &other_reasons[..], evidence.as_deref())
+            RunGrade::Failed { reason, explanation, other_reasons, evidence } => {
+                FailedRuns { seeds, reason: reason.clone(), explanation, other_reasons, evidence: evidence.as_deref() }
             }
-            RunGrade::NotGraded { reason } => (machine_failure(reason), &[][..], None),
+            RunGrade::NotGraded { reason } => FailedRuns {
+                seeds,
+                reason: machine_failure(reason),
+                explanation: &[],
+                other_reasons: &[],
+                evidence: None,
+            },
         };
         match failures.last_mut() {
-            Some(last) if last.reason == reason && last.evidence == evidence => last.seeds.push(*seed),
-            _ => failures.push(FailedRuns { seeds: vec![*seed], reason, other_reasons, evidence }),
+            Some(last) if last.reason == runs.reason && last.evidence == runs.evidence => last.seeds.push(*seed),
+            _ => failures.push(runs),
         }
     }
     failures

@@ -4,7 +4,7 @@ use splitbrain_core::base::NodeName;
 use splitbrain_core::gateway::Access;
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::{Completion, ErrorCode};
-use splitbrain_orchestrator::{NodeSpec, PartSource, SystemPart};
+use splitbrain_orchestrator::{NodeSpec, PartSource, Quoted, SystemPart};
 use splitbrain_system::quoted;
 
 use crate::state::Experiment;
@@ -118,5 +118,5 @@ fn template_of(spec: &NodeSpec, part: SystemPart) -> Option<String> {
 }
 
 fn describe_value(value: &Value) -> String {
-    format!("the value `{}`", quoted(&value.to_string()))
+    format!("the value `{}`", Quoted::value(&value.to_string()))
 }

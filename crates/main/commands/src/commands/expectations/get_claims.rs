@@ -4,14 +4,13 @@ use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_script::{TextCondition, without_punctuation};
-use splitbrain_system::quoted;
 
 use crate::claims::CheckResult;
 use crate::commands::operations::{misquoted_word, printed_value, submit};
 use crate::execution::{settle, wait};
 use crate::explanation::FailureSubject;
 use crate::state::Experiment;
-use splitbrain_orchestrator::RunError;
+use splitbrain_orchestrator::{Quoted, RunError};
 
 /// Lets a client ask for a key, and ask again after a wrong answer. The last attempt starts so late that its answer
 /// arrives at the deadline if it takes as long as the one before.
@@ -76,7 +75,7 @@ fn check_response(
 ) -> CheckResult {
     let found = printed_value(completion);
     let shown = match completion {
-        Completion::Ok(ok) if ok.value.is_some() => format!("the value `{}`", quoted(&found)),
+        Completion::Ok(ok) if ok.value.is_some() => format!("the value `{}`", Quoted::value(&found)),
         Completion::Ok(_) | Completion::Error(_) => format!("the error {found}"),
     };
     let TextCondition::Equal(value) = condition else {

@@ -117,8 +117,9 @@ fn check_writes(
         let servers = |disks: &[&Disk]| disks.iter().map(|disk| disk.server).collect::<Vec<_>>();
         let found = if with.is_empty() { "no server".to_owned() } else { format!("only {}", names(&servers(&with))) };
         let text = format!(
-            "`{}` from {client} was acknowledged at {at} s, but is durable on {found} (a majority is {majority})",
-            quoted(operation)
+            "`{}` from {client} was acknowledged at {}, but is durable on {found} (a majority is {majority})",
+            quoted(operation),
+            at.in_words()
         );
         // Faults may have removed the write from the damaged disks. If it would be on a majority with them, the servers
         // may have done nothing wrong.

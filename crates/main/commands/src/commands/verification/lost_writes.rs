@@ -9,6 +9,7 @@ use splitbrain_checker::history::{Answer, Call, CallOutcome, Moment, Request};
 use splitbrain_core::base::{NodeName, Verdict};
 use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::Problem;
+use splitbrain_orchestrator::Quoted;
 use splitbrain_protocols::Consistency;
 use splitbrain_system::quoted;
 
@@ -107,18 +108,18 @@ fn may_have_won(calls: &[&Call], found: Option<&Value>) -> bool {
 
 pub(super) fn describe_value(value: Option<&Value>) -> String {
     match value {
-        Some(value) => format!("the value `{}`", quoted(&value.canonical().to_string())),
+        Some(value) => format!("the value `{}`", Quoted::value(&value.canonical().to_string())),
         None => "no value".to_owned(),
     }
 }
 
 fn describe_loss(key: &str, found: Option<&Value>, write: &Call) -> Problem {
     let text = format!(
-        "key `{}` has {}, although `{}` was acknowledged at {} s",
+        "key `{}` has {}, although `{}` was acknowledged at {}",
         quoted(key),
         describe_value(found),
         quoted(&write.command()),
-        write.ended.expect("the write succeeded").at
+        write.ended.expect("the write succeeded").at.in_words()
     );
     Problem::from(text).against([write.event])
 }

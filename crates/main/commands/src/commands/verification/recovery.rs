@@ -204,10 +204,10 @@ fn stale_value(
         if !writes.iter().copied().any(explains_value) {
             let found = describe_value(found);
             let text = format!(
-                "on {first}, key `{}` has {found}, although the newer write `{}` was acknowledged at {} s",
+                "on {first}, key `{}` has {found}, although the newer write `{}` was acknowledged at {}",
                 quoted(&key),
                 quoted(&acknowledged.command()),
-                acknowledged.ended.expect("the write succeeded").at
+                acknowledged.ended.expect("the write succeeded").at.in_words()
             );
             return Ok(Some(Problem::from(text).against([acknowledged.event])));
         }
@@ -624,7 +624,7 @@ fn clear_faults(experiment: &mut Experiment) -> Result<(), RunError> {
     await_readiness(experiment, None)?;
     await_consoles(experiment)?;
     type_start_lines(experiment)?;
-    // Under gossip a client loses its server when the server dies, and does not get it back when the server restarts.
+    // Under gossip a client may still lack a server, as after `killServer` and `joinServer`.
     let servers = experiment.system().replicas();
     let mut clients = experiment.cluster().node_names();
     clients.retain(|node| node.kind == NodeKind::Client);

@@ -56,7 +56,7 @@ pub(super) fn check_workload(experiment: &mut Experiment, mut run: WorkloadRun, 
     }
     if report.unknown.is_empty() && run.needs_each_kind() {
         for kind in what_never_succeeded(&run.operations).rare {
-            report.unknown.push(format!("no `{kind}` succeeded; {MORE_REQUESTS}"));
+            report.unknown.push(format!("no `{kind}` succeeded"));
         }
     }
     if let Some(gap) = too_few_requests(&run, writes) {
@@ -229,13 +229,12 @@ fn describe_unserved(run: &WorkloadRun) -> Option<Problem> {
 }
 
 /// Adds what may explain why a workload is invalid or undecided.
-fn add_possible_causes(experiment: &Experiment, run: &WorkloadRun, report: &mut WorkloadReport) {
+fn add_possible_causes(experiment: &mut Experiment, run: &WorkloadRun, report: &mut WorkloadReport) {
     let adapter_failure = || experiment.settings().services.describe(|| last_adapter_failure(run));
     if !report.problems.is_empty() {
-        report.problems.extend(remaining_faults(experiment, run).into_iter().map(Problem::from));
-        if let Some(failure) = adapter_failure() {
-            report.problems.push(failure.into());
-        }
+        let mut causes = remaining_faults(experiment, run);
+        causes.extend(adapter_failure());
+        experiment.set_possible_causes(causes);
     } else if !report.unknown.is_empty()
         && let Some(failure) = adapter_failure()
     {
