@@ -1,17 +1,20 @@
 //! `master init`.
 
+use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::process::{Command, Output};
-use std::{env, fs};
+use std::process::Command;
 
 use test_needs::needs;
 
 use super::SMALL;
+use super::github_job::{Job, value};
 use crate::support::manual::Page;
 use crate::support::project::{Project, RunOutput};
 
 const WORKFLOW: &str = ".github/workflows/splitbrain.yml";
+/// `init` does not contact its source.
+const SOURCE: &str = "https://localhost/splitbrain.git";
 
 fn master(folder: &Project, arguments: &[&str]) -> RunOutput {
     let mut master = Command::new(env!("CARGO_BIN_EXE_master"));
@@ -29,52 +32,10 @@ fn repository(scripts: &[(&str, &str)]) -> Project {
     folder
 }
 
-/// Returns the value of the line `KEY: 'VALUE'` in a workflow.
-fn value(workflow: &str, key: &str) -> String {
-    let quoted = workflow.lines().find_map(|line| line.trim().strip_prefix(key)?.strip_prefix(": '")).unwrap();
-    quoted.strip_suffix('\'').unwrap().replace("''", "'")
-}
-
-/// Runs the shell steps of a workflow as GitHub does, with the tools in `tools/`. Returns the output of the last step,
-/// or of the first that fails.
-fn run_workflow(folder: &Project, path: &str) -> Output {
-    let workflow = folder.read(path);
-    let runner = Project::new();
-    let added_path = runner.path().join("path");
-    let mut last = None;
-    for step in workflow.split("\n      - ") {
-        let Some((keys, commands)) = step.split_once(" run: ") else { continue };
-        // Such a step changes the host, and only one of GitHub's.
-        if keys.contains("if: runner.environment == 'github-hosted'") {
-            continue;
-        }
-        let added = fs::read_to_string(&added_path).unwrap_or_default().replace('\n', ":");
-        let search_path = format!("{added}{}/tools:{}", folder.path().display(), env::var("PATH").unwrap());
-        let mut shell = Command::new("bash");
-        shell.args(["-eo", "pipefail", "-c", commands.trim_start_matches('|')]).current_dir(folder.path());
-        shell.env("PATH", search_path).env("CI", "true").env_remove("GITHUB_STEP_SUMMARY");
-        shell.env("RUNNER_TEMP", runner.path()).env("TMPDIR", runner.path()).env("GITHUB_PATH", &added_path);
-        if keys.contains("env:") {
-            shell.envs(["SPLITBRAIN_SOURCE", "SPLITBRAIN_REV"].map(|key| (key, value(keys, key))));
-        }
-        if keys.contains("working-directory:") {
-            shell.current_dir(folder.join(value(keys, "working-directory")));
-        }
-        if !last.insert(shell.output().unwrap()).status.success() {
-            break;
-        }
-    }
-    last.unwrap()
-}
-
-fn stdout(output: &Output) -> String {
-    String::from_utf8_lossy(&output.stdout).into_owned()
-}
-
 #[test]
 fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
     let folder = repository(&[]);
-    assert_eq!(init(&folder, &[]), 0);
+    assert_eq!(init(&folder, &["--source", SOURCE]), 0);
     let output = folder.test(&["--strict", "--deny-warnings"]);
     assert_eq!(output.code, 0, "update src/bin/master/subcommands/init: {}", output.out);
     assert_eq!(master(&folder, &["fmt", "--check", "scripts"]).code, 0);
@@ -83,26 +44,43 @@ fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
     let version = master(&folder, &["--version"]).out;
     assert_eq!(commit, version.trim().split_once(" commit ").map_or("", |(_, commit)| commit));
     let in_guide = Page::read("docs/writing/ci.md").block("yaml", "runs-on");
-    assert_eq!(workflow.replace(&format!("_REV: '{commit}'"), "_REV: ''"), in_guide);
+    assert_eq!(workflow.replace(&format!("_REV: '{commit}'"), "_REV: ''").replace(SOURCE, "URL"), in_guide);
 }
 
-#[needs(bash)]
 #[test]
-fn without_a_source_both_init_and_the_workflow_name_the_line() {
-    let folder = repository(&[]);
-    let printed = master(&folder, &["init", "a"]).out;
-    let path = ".github/workflows/splitbrain-a.yml";
-    let line = folder.read(path).lines().position(|line| line.ends_with("SPLITBRAIN_SOURCE: ''")).unwrap() + 1;
-    assert!(printed.contains(&format!("fill in line {line} of {path}")) && printed.contains("cd a\n"), "{printed}");
-    let output = run_workflow(&folder, path);
-    assert!(!output.status.success());
-    assert_eq!(stdout(&output), format!("::error::Fill in the line SPLITBRAIN_SOURCE in {path}\n"));
+fn without_a_source_init_writes_no_workflow_and_names_the_command_that_adds_it() {
+    for options in [&[][..], &["--suite", "eventual"]] {
+        let folder = repository(&[]);
+        let printed = master(&folder, &[&["init", "a"], options].concat()).out;
+        assert!(printed.contains("cd a\n") && printed.ends_with("  master init a --source URL\n"), "{printed}");
+        assert!(!folder.has(".github"));
+
+        let scripts = folder.names("a/scripts");
+        let printed = master(&folder, &["init", "a", "--source", SOURCE]).out;
+        assert!(printed.starts_with("created .github/workflows/splitbrain-a.yml\n\n"), "{printed}");
+        assert_eq!(folder.names("a/scripts"), scripts);
+        assert!(!master(&folder, &["init", "a"]).out.contains("--source"));
+    }
 }
 
-#[needs(gzip, tar, bash, curl)]
 #[test]
-fn the_workflow_is_green_and_then_red_with_a_diff() {
-    let folder = repository(&[]);
+fn init_names_the_lines_of_the_workflow_that_may_need_a_change() {
+    for (url, count) in [(SOURCE, 1), ("file:///a", 2), ("ssh://git@localhost/a", 2)] {
+        let folder = repository(&[]);
+        let printed = master(&folder, &["init", "--source", url, "--rev", "v1"]).out;
+        let workflow = folder.read(WORKFLOW);
+        let numbers: Vec<_> =
+            printed.lines().filter_map(|line| line.split_once(".yml:")?.1.strip_suffix('.')).collect();
+        assert_eq!(numbers.len(), count, "{printed}");
+        for (number, text) in numbers.into_iter().zip(["EDIT THIS STEP", url]) {
+            let line = workflow.lines().nth(number.parse::<usize>().unwrap() - 1).unwrap();
+            assert!(line.contains(text), "{line}");
+        }
+    }
+}
+
+/// Makes an archive of this build in a repository, and returns its URL.
+fn release_archive(folder: &Project) -> String {
     // A link keeps the archive small.
     fs::create_dir_all(folder.join("release/bin")).unwrap();
     symlink(env!("CARGO_BIN_EXE_master"), folder.join("release/bin/master")).unwrap();
@@ -112,45 +90,104 @@ fn the_workflow_is_green_and_then_red_with_a_diff() {
     );
     let encode = |byte: u8| if byte == b'/' { "/".to_owned() } else { format!("%{byte:02X}") };
     let directory: String = folder.path().to_str().unwrap().bytes().map(encode).collect();
-    let url = format!("file://{directory}/{archive}");
+    format!("file://{directory}/{archive}")
+}
+
+#[needs(gzip, tar, bash, curl)]
+#[test]
+fn the_workflow_is_green_and_then_red_with_a_diff() {
+    let folder = repository(&[]);
+    let url = release_archive(&folder);
     assert_eq!(init(&folder, &["tests/it's: #1", "--source", &url]), 0);
     let path = ".github/workflows/splitbrain-tests-it-s---1.yml";
-    let green = run_workflow(&folder, path);
-    assert!(green.status.success() && stdout(&green).contains("1 passed"), "{green:?}");
+    let mut job = Job::new(&folder, path);
+    let green = job.run();
+    assert!(green.code == 0 && green.out.contains("1 passed"), "{green:?}");
 
     let script = "tests/it's: #1/scripts/failover.yaml";
     folder.write(script, folder.read(script).replace("blue", "green"));
-    let red = run_workflow(&folder, path);
-    assert_eq!(red.status.code(), Some(1));
+    let red = job.run();
+    assert_eq!(red.code, 1);
     for part in ["-  color: blue", "+  color: green", "::error file=tests/it's%3A #1/scripts/failover.yaml"] {
-        assert!(stdout(&red).contains(part), "{red:?}");
+        assert!(red.out.contains(part), "{red:?}");
+    }
+}
+
+#[needs(gzip, tar, bash, curl)]
+#[test]
+fn the_workflow_of_a_suite_passes_with_a_warning_and_without_a_system() {
+    let warns = "# master test: scenario\ncluster servers=1 clients=1\nexpect alive s1\nasync a = get c1 x\nwait 1s\n";
+    // `init` keeps a suite that exists, so only this scenario runs.
+    let folder = repository(&[("eventual/a.txt", warns)]);
+    assert_eq!(init(&folder, &["--suite", "eventual", "--source", &release_archive(&folder)]), 0);
+    let output = Job::new(&folder, WORKFLOW).run();
+    assert_eq!(output.code, 0, "{output:?}");
+    for part in ["::warning file=", "built-in", "1 passed"] {
+        assert!(output.out.contains(part), "{output:?}");
     }
 }
 
 const GIT: &str = "git -c user.name=test -c user.email=test@localhost -c commit.gpgsign=false -c tag.gpgsign=false";
 
+/// A git repository with a stand-in for splitbrain, whose `master` prints the name of its commit and fails each test.
+struct SourceRepository(Project);
+
+impl SourceRepository {
+    fn new() -> Self {
+        let source = Project::new();
+        source.write("Cargo.toml", "[package]\nname = \"splitbrain\"\nversion = \"0.1.0\"\nedition = \"2021\"\n");
+        source.write("src/bin/master.rs", "fn main() {}\n");
+        source.shell("git init -q && cargo generate-lockfile -q --offline");
+        Self(source)
+    }
+
+    /// Returns the hash of the new commit.
+    fn commit(&self, name: &str) -> String {
+        let body =
+            format!("if std::env::args().any(|it| it == \"test\") {{ std::process::exit(1) }} print!(\"{name}\")");
+        self.0.write("src/bin/master.rs", format!("fn main() {{ {body} }}\n"));
+        self.0.shell(&format!("git add . && {GIT} commit -qm {name} && git rev-parse HEAD")).trim().to_owned()
+    }
+
+    fn project_with_workflow(&self, revision: &str) -> Project {
+        let folder = repository(&[]);
+        let url = format!("file://{}", self.0.path().display()).replace(' ', "%20");
+        assert_eq!(init(&folder, &["--source", &url, "--rev", revision]), 0);
+        folder
+    }
+}
+
 #[needs(bash, git, cargo)]
 #[test]
-fn the_workflow_installs_a_branch_a_tag_and_a_commit() {
-    let source = Project::new();
-    source.write("Cargo.toml", "[package]\nname = \"splitbrain\"\nversion = \"0.1.0\"\nedition = \"2021\"\n");
-    let commit = |name: &str| {
-        source.write("src/bin/master.rs", format!("fn main() {{ println!(\"{name}\") }}\n"));
-        source.shell(&format!("git add . && {GIT} commit -qm {name} && git rev-parse HEAD")).trim().to_owned()
-    };
-    source.write("src/bin/master.rs", "fn main() {}\n");
-    source.shell("git init -q && cargo generate-lockfile -q --offline");
-    let first = commit("first");
-    commit("tagged");
-    source.shell(&format!("{GIT} tag v1 && git checkout -qb stable"));
-    commit("stable");
-    source.shell("git checkout -q -");
-    let url = format!("file://{}", source.path().display()).replace(' ', "%20");
-    for (revision, built) in [("stable", "stable"), ("v1", "tagged"), (&first[..10], "first"), ("absent", "")] {
-        let folder = repository(&[]);
-        assert_eq!(init(&folder, &["--source", &url, "--rev", revision]), 0);
-        let output = run_workflow(&folder, WORKFLOW);
-        assert_eq!((stdout(&output).trim(), output.status.success()), (built, !built.is_empty()), "{output:?}");
+fn the_workflow_installs_a_tag_and_a_commit() {
+    let source = SourceRepository::new();
+    let first = source.commit("first");
+    source.commit("tagged");
+    source.0.shell(&format!("{GIT} tag v1"));
+    source.commit("last");
+    for (revision, built) in [("v1", "tagged"), (&first[..10], "first"), ("absent", "")] {
+        let output = Job::new(&source.project_with_workflow(revision), WORKFLOW).run();
+        assert_eq!(output.out, built, "{output:?}");
+    }
+}
+
+#[needs(bash, git, cargo)]
+#[test]
+fn the_workflow_builds_each_commit_of_a_branch_once_although_its_tests_fail() {
+    let source = SourceRepository::new();
+    source.commit("default");
+    source.0.shell("git branch stable");
+    let folder = source.project_with_workflow("stable");
+    let mut job = Job::new(&folder, WORKFLOW);
+    for name in ["old", "new"] {
+        source.0.shell("git checkout -q stable");
+        source.commit(name);
+        source.0.shell("git checkout -q -");
+        for builds in [true, false] {
+            let output = job.run();
+            assert_eq!((output.code, output.out.as_str()), (1, name), "{output:?}");
+            assert_eq!(job.has_run("build"), builds);
+        }
     }
 }
 
@@ -219,7 +256,7 @@ fn a_source_is_not_ignored_for_an_existing_workflow() {
 fn each_project_of_a_repository_has_its_own_workflow_at_the_root() {
     let folder = repository(&[]);
     for project in [".", "a/b", "a-b", "a/b/", "a/../a-b"] {
-        assert_eq!(init(&folder, &[project]), 0);
+        assert_eq!(init(&folder, &[project, "--source", SOURCE]), 0);
     }
     let workflows = folder.names(".github/workflows");
     assert_eq!(workflows, ["splitbrain-a-b-2.yml", "splitbrain-a-b.yml", "splitbrain.yml"]);
@@ -310,7 +347,6 @@ fn nothing_is_overwritten_and_no_test_is_half_written() {
         folder.write(path, "mine");
         assert_eq!((init(&folder, &[]), folder.read(path).as_str()), (0, "mine"));
         assert_eq!(folder.has("snapshots/failover/transcript.txt"), path == WORKFLOW);
-        assert!(folder.has(WORKFLOW));
     }
     let folder = repository(&[("a.txt", SMALL)]);
     symlink("../absent", folder.join("scripts/failover.yaml")).unwrap();

@@ -3,6 +3,7 @@
 mod accepting;
 mod divergence;
 mod evidence;
+mod github_job;
 mod html_reports;
 mod init;
 mod kinds;

@@ -78,10 +78,11 @@ pub enum MasterCommand {
 
 Formatting changes only indentation, spaces and line ends.")]
     Fmt(FormatArguments),
-    /// Write a first passing test and a GitHub Actions workflow. No existing file is changed.
+    /// Write a first passing test and, with --source, a GitHub Actions workflow. No existing file is changed.
     #[command(after_help = "Examples:
   master init && master test
-  master init --suite consensus    # then describe your store in my-store.txt")]
+  master init --suite consensus    # then describe your store in my-store.txt
+  master init --source URL         # add the workflow, now or later")]
     Init {
         /// Directory of the project, which is created if necessary [default: the working directory].
         #[arg(value_name = "DIR")]
@@ -89,8 +90,8 @@ Formatting changes only indentation, spaces and line ends.")]
         /// In place of the first test, write ready scenarios for a store with this promise, and a system file to fill in.
         #[arg(long, value_name = "PROMISE")]
         suite: Option<SuitePromise>,
-        /// URL from which the workflow installs splitbrain: a git repository, or a release archive that ends in .tar.gz
-        /// [default: none; the workflow has a line to fill in].
+        /// Write a workflow that installs splitbrain from this URL: a git repository, or a release archive that ends in
+        /// .tar.gz. A project that already has a `snapshots` directory gets no first test.
         #[arg(long, value_name = "URL")]
         source: Option<String>,
         /// Commit, tag or branch of that git repository [default: the commit of this program].

@@ -33,8 +33,6 @@ fn the_built_in_servers_pass_what_init_writes() {
         project.write(&search, project.read(&search).replace("search 48", "search 2"));
         assert_says(&master(&project, "test --deny-warnings --strict"), 0, totals);
         assert_says(&master(&project, "fmt --check scripts"), 0, "");
-        let command = format!("run: master test --system my-store.txt scripts/{promise} --deny-warnings");
-        assert!(project.read(".github/workflows/splitbrain.yml").contains(&command));
     }
 }
 

@@ -1,4 +1,5 @@
-//! `master init`: writes a first test with its golden files or a suite of scenarios, and a workflow for GitHub Actions.
+//! `master init`: writes a first test with its golden files or a suite of scenarios. Given a source from which to
+//! install splitbrain, it also writes a workflow for GitHub Actions.
 //!
 //! No existing file is changed, and no file is written if an argument is refused. The golden files are embedded, so
 //! nothing runs.
@@ -15,7 +16,7 @@ use splitbrain_golden::PROJECT_SYSTEM;
 use splitbrain_golden::{IGNORE_FILE, SCRIPTS, SNAPSHOTS, TRANSCRIPT, foreign_files, ignore_file_text};
 
 use crate::arguments::SuitePromise;
-use crate::shared::output::{print, print_for_reader};
+use crate::shared::output::{print, print_for_reader, prose};
 use install_source::InstallSource;
 use new_files::create_all;
 use workflow::Workflow;
@@ -44,18 +45,57 @@ pub fn init(
     url: Option<String>,
     revision: Option<String>,
 ) -> Result<Verdict, ToolError> {
-    let source = InstallSource::new(url, revision)?;
+    let source = url.map(|url| InstallSource::new(url, revision)).transpose()?;
     let project = directory.unwrap_or(Path::new(""));
-    let workflow = Workflow::of(project, &source, suite)?;
-    let is_kept = exists(&workflow.path);
-    // An unreadable file is kept like any other that differs from the new workflow.
-    let kept_text = fs::read_to_string(&workflow.path).unwrap_or_default();
-    if is_kept && !source.url.is_empty() && kept_text != workflow.text {
-        return Err(ToolError::usage(format!(
-            "--source cannot be applied, because {} already exists; edit that file, or remove it and try again",
-            workflow.path.display()
-        )));
+    let workflow = Workflow::of(project)?;
+    if let Some(source) = &source {
+        refuse_other_workflow(&workflow, source)?;
     }
+    // A project that asks only for its workflow must not get a test that it has deleted, or that its system would fail.
+    let is_only_workflow = source.is_some() && suite.is_none() && exists(&project.join(SNAPSHOTS));
+    let mut paragraphs = Vec::new();
+    if !is_only_workflow {
+        let commands = write_tests(project, suite)?;
+        let enter = directory.map(|directory| format!("  {}\n", ShellCommand::new("cd").path(directory)));
+        paragraphs.push(format!("Next:\n{}{commands}", enter.unwrap_or_default()));
+    }
+    if exists(&workflow.path) {
+        keep(&workflow.path)?;
+    } else if let Some(source) = &source {
+        create(&workflow.path, &workflow.text(source))?;
+        paragraphs.push(prose(&workflow.advice(source)));
+    } else {
+        paragraphs.push(advice_without_source(directory));
+    }
+    print(paragraphs.iter().map(|paragraph| format!("\n{paragraph}")).collect::<String>())
+}
+
+/// Returns an error if an existing workflow would leave `--source` without an effect.
+fn refuse_other_workflow(workflow: &Workflow, source: &InstallSource) -> Result<(), ToolError> {
+    let is_same = fs::read_to_string(&workflow.path).is_ok_and(|text| text == workflow.text(source));
+    if is_same || !exists(&workflow.path) {
+        return Ok(());
+    }
+    Err(ToolError::usage(format!(
+        "--source cannot be applied, because {} already exists; edit that file, or remove it and try again",
+        workflow.path.display()
+    )))
+}
+
+fn advice_without_source(directory: Option<&Path>) -> String {
+    let mut command = ShellCommand::new("master init");
+    if let Some(directory) = directory {
+        command = command.path(directory);
+    }
+    format!(
+        "A workflow for GitHub Actions needs the URL of a git repository or a release\n\
+         archive of splitbrain (see `master help manual ci`). To add one, run here:\n  \
+         {command} --source URL\n"
+    )
+}
+
+/// Writes the first test or a suite. Returns the commands to try next.
+fn write_tests(project: &Path, suite: Option<SuitePromise>) -> Result<&'static str, ToolError> {
     ignore_foreign_files(project)?;
     let commands = match suite {
         Some(promise) => write_suite(project, promise).map(|()| SUITE_COMMANDS)?,
@@ -65,14 +105,7 @@ pub fn init(
     if !exists(&attributes) {
         create(&attributes, GIT_ATTRIBUTES)?;
     }
-    if is_kept {
-        keep(&workflow.path)?;
-    } else {
-        create(&workflow.path, &workflow.text)?;
-    }
-    let enter = directory.map(|directory| format!("  {}\n", ShellCommand::new("cd").path(directory)));
-    let advice = workflow.advice(if is_kept { &kept_text } else { &workflow.text }, &source);
-    print(format!("\nNext:\n{}{commands}{}", enter.unwrap_or_default(), advice.unwrap_or_default()))
+    Ok(commands)
 }
 
 /// Lists files such as `scripts/requirements.txt` in an ignore file, because `master test` would run them.

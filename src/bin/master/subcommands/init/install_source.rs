@@ -14,7 +14,7 @@ const FORBIDDEN_IN_URL: &str = "\"<>\\^`{|}";
 
 /// From where a workflow installs splitbrain.
 pub struct InstallSource {
-    /// The URL of a git repository or of an archive. Empty if the user has yet to fill it in.
+    /// The URL of a git repository or of an archive.
     pub url: String,
     /// The revision of a git repository. Empty for an archive, and for the default branch.
     pub revision: String,
@@ -22,11 +22,10 @@ pub struct InstallSource {
 
 impl InstallSource {
     /// Checks the options. The revision defaults to the commit of this program, which has written the golden files.
-    pub fn new(url: Option<String>, revision: Option<String>) -> Result<Self, ToolError> {
-        if let Some(problem) = url.as_deref().and_then(url_problem) {
+    pub fn new(url: String, revision: Option<String>) -> Result<Self, ToolError> {
+        if let Some(problem) = url_problem(&url) {
             return Err(ToolError::usage(format!("--source: {problem}")));
         }
-        let url = url.unwrap_or_default();
         let revision = match revision {
             Some(_) if is_archive(&url) => {
                 return Err(ToolError::usage("--rev needs a git repository, but --source names an archive"));
@@ -45,6 +44,15 @@ impl InstallSource {
     /// Returns whether the workflow would build whatever the default branch has at the time.
     pub fn is_unpinned(&self) -> bool {
         self.revision.is_empty() && !is_archive(&self.url)
+    }
+
+    /// Returns what a runner needs to read the URL, if those of GitHub lack it.
+    pub fn requirement(&self) -> Option<&'static str> {
+        match self.url.split_once("://") {
+            Some(("file", _)) => Some("this path"),
+            Some(("ssh", _)) => Some("an SSH key for this host"),
+            Some(_) | None => None,
+        }
     }
 }
 

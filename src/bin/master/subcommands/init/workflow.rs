@@ -7,14 +7,10 @@ use std::path::{Component, Path, PathBuf};
 use std::{env, fs};
 
 use splitbrain_core::base::{SystemError, ToolError};
-use splitbrain_golden::PROJECT_SYSTEM;
-use splitbrain_golden::SCRIPTS;
 
 use super::install_source::InstallSource;
-use crate::arguments::SuitePromise;
 
 const TEMPLATE: &str = include_str!("workflow.yml");
-const TEST: &str = "master test";
 const WORKFLOWS: &str = ".github/workflows";
 /// The name of the file and of the job, for a project at the root of its repository.
 const NAME: &str = "splitbrain";
@@ -24,19 +20,23 @@ const MAX_PATH_IN_NAME: usize = 60;
 const SOURCE_KEY: &str = "SPLITBRAIN_SOURCE";
 const REVISION_KEY: &str = "SPLITBRAIN_REV";
 const DIRECTORY_KEY: &str = "working-directory";
+/// Marks the step that installs the user's system.
+const EDIT_MARK: &str = "EDIT THIS STEP";
 
 /// The workflow of a project.
 pub struct Workflow {
     /// The path of the file, which may exist already.
     pub path: PathBuf,
-    /// The text of a new file.
-    pub text: String,
+    /// The name of the job, and of the file.
+    name: String,
+    /// The path of the project in its repository.
+    directory: String,
 }
 
 impl Workflow {
     /// Returns the workflow of a project, whose directory need not exist. Outside a repository, that directory counts
     /// as the root.
-    pub fn of(project: &Path, source: &InstallSource, suite: Option<SuitePromise>) -> Result<Self, ToolError> {
+    pub fn of(project: &Path) -> Result<Self, ToolError> {
         let current = env::current_dir().map_err(SystemError::while_trying(|| "find the working directory".into()))?;
         let project = resolved(&current.join(project));
         // In a worktree or a submodule, `.git` is a file.
@@ -44,36 +44,43 @@ impl Workflow {
         let directory = working_directory(project.strip_prefix(root).expect("the root is an ancestor"))?;
         let workflows = root.join(WORKFLOWS);
         let name = name_for(directory, &workflows);
-        let test = match suite {
-            Some(promise) => format!("{TEST} --system {PROJECT_SYSTEM} {SCRIPTS}/{}", promise.word()),
-            None => TEST.to_owned(),
-        };
-        let text = TEMPLATE
-            .replacen(TEST, &test, 1)
-            .replace(&format!("\n  {NAME}:\n"), &format!("\n  {name}:\n"))
-            .replace(&format!("/{NAME}.yml"), &format!("/{name}.yml"))
-            .replacen(&entry(REVISION_KEY, ""), &entry(REVISION_KEY, &source.revision), 1)
-            .replacen(&entry(SOURCE_KEY, ""), &entry(SOURCE_KEY, &source.url), 1)
-            .replacen(&entry(DIRECTORY_KEY, "."), &entry(DIRECTORY_KEY, directory), 1);
         let path = workflows.join(format!("{name}.yml"));
-        Ok(Self { path: path.strip_prefix(&current).unwrap_or(&path).to_owned(), text })
+        Ok(Self {
+            path: path.strip_prefix(&current).unwrap_or(&path).to_owned(),
+            name,
+            directory: directory.to_owned(),
+        })
     }
 
-    /// Returns a paragraph on the line that the user has yet to fill in, given the text of the file.
-    pub fn advice(&self, text: &str, source: &InstallSource) -> Option<String> {
-        let path = self.path.display();
-        let empty_line = |key| text.lines().position(|line| line.trim() == entry(key, "")).map(|index| index + 1);
-        if let Some(line) = empty_line(SOURCE_KEY) {
-            return Some(format!(
-                "\nThe workflow fails until you fill in line {line} of {path}.\nSet {SOURCE_KEY} there to the URL of a \
-                 git repository or release archive of splitbrain.\nSee `master help manual ci`.\n"
-            ));
+    /// Returns the text of a new file.
+    pub fn text(&self, source: &InstallSource) -> String {
+        TEMPLATE
+            .replacen(&format!("\n  {NAME}:\n"), &format!("\n  {}:\n", self.name), 1)
+            .replacen(&entry(REVISION_KEY, ""), &entry(REVISION_KEY, &source.revision), 1)
+            .replacen(&entry(SOURCE_KEY, ""), &entry(SOURCE_KEY, &source.url), 1)
+            .replacen(&entry(DIRECTORY_KEY, "."), &entry(DIRECTORY_KEY, &self.directory), 1)
+    }
+
+    /// Returns what the user may have to change in a new file, each with its line.
+    pub fn advice(&self, source: &InstallSource) -> String {
+        let place = |text: &str| {
+            let index = TEMPLATE.lines().position(|line| line.contains(text)).expect("the template has this text");
+            format!("{}:{}", self.path.display(), index + 1)
+        };
+        let mut advice = format!("If your tests start your own programs, install them at {}.\n", place(EDIT_MARK));
+        if let Some(requirement) = source.requirement() {
+            advice += &format!(
+                "GitHub's runners lack {requirement}. Use a runner of your own, or a public URL at {}.\n",
+                place(&entry(SOURCE_KEY, ""))
+            );
         }
-        let line = empty_line(REVISION_KEY).filter(|_| text == self.text && source.is_unpinned())?;
-        Some(format!(
-            "\nThis program does not know its commit, so the workflow builds the default branch.\nTo pin a commit, set \
-             {REVISION_KEY} in line {line} of {path}.\n"
-        ))
+        if source.is_unpinned() {
+            advice += &format!(
+                "This program does not know its commit, so the workflow builds the default branch. Pin a commit at {}.\n",
+                place(&entry(REVISION_KEY, ""))
+            );
+        }
+        advice
     }
 }
 
