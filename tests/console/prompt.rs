@@ -206,7 +206,7 @@ fn hints_at_the_prompt_name_what_can_be_done_there() {
         ("cluster servers=2", anew),
         ("protocol gossip", anew),
         ("frobnicate", "= help: `help` lists the commands\r\n"),
-        ("help commands", "Use `help NAME` for details."),
+        ("help all", "Use `help NAME` for details."),
         ("exit", ""),
     ];
     let mut seen = master_seen();
@@ -394,7 +394,9 @@ fn help_comes_from_the_table() {
     for (line, answer) in [
         ("help", "help TOPIC"),
         ("help network", "Cut all links of a node, in both directions."),
-        ("help commands", "cut A [->] B"),
+        ("help all", "cut A [->] B"),
+        ("help commands", "Most scripts need only these"),
+        ("help courses", "breakConnection"),
         ("help get", "Read KEY through a client"),
         ("help nothing", &message("unknown-command", &["`nothing`"])),
     ] {

@@ -29,11 +29,19 @@ fn help(arguments: &[&str]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
+/// Returns the arguments that print the full help of a program or of a subcommand.
+pub fn full_help_arguments<'w>(program: &str, words: &[&'w str]) -> Vec<&'w str> {
+    if program == env!("CARGO_BIN_EXE_master") && words.is_empty() {
+        return vec!["help", "manual", "cli"];
+    }
+    [words, &["--help"]].concat()
+}
+
 /// Returns the help of a program, and that of a sample of its subcommands.
 fn help_with_subcommands(program: &str, words: &[&str]) -> Vec<String> {
     let help =
-        |option| String::from_utf8(Command::new(program).args(words).arg(option).output().unwrap().stdout).unwrap();
-    let mut texts = vec![help("-h"), help("--help")];
+        |arguments: &[&str]| String::from_utf8(Command::new(program).args(arguments).output().unwrap().stdout).unwrap();
+    let mut texts = vec![help(&[words, &["-h"]].concat()), help(&full_help_arguments(program, words))];
     let listed = texts[1].lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
     let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
     let names = names.filter(|name| !["", "help"].contains(name));
@@ -48,7 +56,8 @@ fn help_with_subcommands(program: &str, words: &[&str]) -> Vec<String> {
 static ALL_HELP: LazyLock<Vec<String>> = LazyLock::new(|| {
     let mut texts = PROGRAMS.map(|(_, program)| help_with_subcommands(program, &[])).concat();
     assert!(texts.iter().any(|text| text.contains("Usage: master maelstrom test")));
-    let topics = ["commands", "yaml", "manual", "test"].into_iter().chain(Topic::ALL.map(Topic::name));
+    let topics =
+        ["commands", "yaml", "all", "courses", "manual", "test"].into_iter().chain(Topic::ALL.map(Topic::name));
     texts.extend(topics.step_by(one_of(2)).map(|topic| help(&["help", topic])));
     texts.extend(TABLE.commands().step_by(one_of(16)).map(|command| help(&["help", "commands", command.name])));
     texts
@@ -75,7 +84,7 @@ fn short_help_fits_a_screen_and_says_where_the_other_options_are() {
 
 #[test]
 fn short_help_gives_each_subcommand_a_line() {
-    let (short, long) = (help(&["-h"]), help(&["--help"]));
+    let (short, long) = (help(&["-h"]), help(&["help", "manual", "cli"]));
     let listed = long.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
     let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|name| !name.is_empty());
     for name in names {
@@ -211,8 +220,10 @@ fn assert_shows_page(printed: &str, page: &str) {
 fn links_of_the_manual_and_nested_subcommands_are_help_topics() {
     for (typed, same) in [
         ("help manual ../writing/scripts.md#output", "help manual scripts"),
-        ("help manual cli.md#master-test", "help"),
-        ("help manual commands.md", "help commands"),
+        ("help manual cli.md#master-test", "help manual cli"),
+        ("help manual commands.md", "help all"),
+        ("help commands all", "help all"),
+        ("help commands courses", "help courses"),
         ("help faults", "help manual faults"),
         ("help explore merge", "explore merge -h"),
         ("help maelstrom test", "maelstrom test -h"),
@@ -249,7 +260,7 @@ fn the_version_begins_with_the_number() {
 
 #[test]
 fn help_lists_the_options() {
-    insta::assert_snapshot!(help(&["help"]));
+    insta::assert_snapshot!(help(&["help", "manual", "cli"]));
 }
 
 #[test]
@@ -281,14 +292,21 @@ fn completions_know_subcommands_options_and_the_commands_of_scripts() {
 
 #[test]
 fn help_lists_the_script_commands() {
-    insta::assert_snapshot!(help(&["help", "commands"]));
+    insta::assert_snapshot!(help(&["help", "all"]));
+}
+
+#[test]
+fn help_lists_the_common_commands_and_the_courses_spellings_apart() {
+    insta::assert_snapshot!(help(&["help", "commands"]) + &help(&["help", "courses"]));
+    let servers = help(&["help", "servers"]);
+    assert!(servers.starts_with("kill ") && !servers.contains("Server "), "{servers}");
 }
 
 #[test]
 fn the_list_of_commands_opens_with_a_script_that_passes() {
     let list = help(&["help", "commands"]);
     let script = list.split("\n\n").nth(1).unwrap();
-    assert_eq!(script.lines().count(), 12, "{script}");
+    assert_eq!(script.lines().count(), 15, "{script}");
     let output = Run::start(&["--in-process", "--deny-warnings"], script).end();
     assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr)), (Some(0), "".into()));
 }
@@ -355,5 +373,8 @@ fn help_accepts_a_command_alias() {
 #[test]
 fn the_option_and_the_subcommand_say_the_same() {
     assert_eq!(help(&["--help"]), help(&["help"]));
-    assert!(help(&["help", "run"]).contains("--transcript"));
+    assert_eq!(help(&["--help"]), help(&["-h"]));
+    let run = help(&["help", "run"]);
+    assert_eq!(run, help(&["run", "--help"]));
+    assert!(run.contains("--transcript") && run.contains("Exit codes:"), "{run}");
 }

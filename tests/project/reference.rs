@@ -9,6 +9,7 @@ use splitbrain_core::finding::{Code, Finding, FindingClass, FindingSource, Sever
 use splitbrain_script as script;
 use splitbrain_script::{CommandInfo, DIRECTIVES, MAY_INFO, Phase, Source, Topic, hint_in_yaml};
 
+use super::help::full_help_arguments;
 use crate::support::generated::assert_current;
 use crate::support::sampling::staggered;
 
@@ -20,7 +21,12 @@ const PROGRAMS: [(&str, &str); 3] = [
 
 /// Returns the name and the help of a command, and those of its subcommands, on a terminal of this width.
 fn help_texts((name, program): (&str, &str), words: &[&str], columns: &str) -> Vec<(String, String)> {
-    let output = Command::new(program).args(words).arg("--help").env_clear().env("COLUMNS", columns).output().unwrap();
+    let output = Command::new(program)
+        .args(full_help_arguments(program, words))
+        .env_clear()
+        .env("COLUMNS", columns)
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{name} {words:?}: {output:?}");
     let help = String::from_utf8(output.stdout).unwrap();
     let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());

@@ -138,7 +138,7 @@ fn commands_of_master_test_work_for_every_directory() {
 #[needs(bash)]
 #[test]
 fn a_script_with_the_name_of_any_subcommand_stays_a_script() {
-    let help = bash(&Project::new(), "master help", b"");
+    let help = bash(&Project::new(), "master help manual cli", b"");
     let listed = help.split("Commands:\n").nth(1).unwrap().lines().take_while(|line| !line.is_empty());
     let names: Vec<_> = listed.filter_map(|line| line[2..].split(' ').next()).filter(|name| !name.is_empty()).collect();
     assert!(names.contains(&"test"), "{help}");

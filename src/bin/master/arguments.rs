@@ -27,17 +27,13 @@ pub use run::{FormatArguments, RunArguments, ShownPackets};
 pub use shared::{ParameterOptions, ReportFormat, WallLimits, WarningOptions, system_option, time_value};
 pub use test::{Format, TestArguments};
 
-/// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and
-/// disks. In virtual (simulated) time, a script prints the same output on every run.
-#[derive(Parser)]
-#[command(name = "master", version = env!("SPLITBRAIN_VERSION"), term_width = HELP_WIDTH)]
-#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
-#[command(after_help = "Examples:
+/// The end of the full help of `master`, and of `master run`.
+const RUN_NOTES: &str = "Examples:
   master SCRIPT       run a script and print its output
   master -v SCRIPT    print a timestamped transcript
   master test         compare scripts with their golden files
 
-`master help commands` lists the commands that a script can use, and
+`master help commands` lists the common commands of scripts, and
 `master help manual` lists the pages of the manual.
 
 Exit codes:
@@ -56,7 +52,14 @@ Exit codes:
   130  interrupted
 A failed run is saved in a temporary directory, and the last line of output says
 how to view that run. Use --out to save any run permanently
-(see `master help manual show`).")]
+(see `master help manual show`).";
+
+/// Test a distributed system: run its nodes as real processes while a short script controls their network, clocks and
+/// disks. In virtual (simulated) time, a script prints the same output on every run.
+#[derive(Parser)]
+#[command(name = "master", version = env!("SPLITBRAIN_VERSION"), term_width = HELP_WIDTH)]
+#[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
+#[command(after_help = RUN_NOTES)]
 pub struct MasterArguments {
     #[command(subcommand)]
     pub command: Option<MasterCommand>,
@@ -70,6 +73,7 @@ pub struct MasterArguments {
 #[command(defer = true)]
 pub enum MasterCommand {
     /// Run a script (the default subcommand).
+    #[command(after_help = RUN_NOTES)]
     Run(RunArguments),
     /// Format a script, or convert it between plain text (one command per line) and YAML.
     #[command(after_help = "Examples:
@@ -133,10 +137,11 @@ If the editor takes a server's name for a misspelled command, write:
     /// Run Maelstrom workloads against a program, in virtual time.
     #[command(subcommand)]
     Maelstrom(MaelstromCommand),
-    /// Explain the script language: `help commands` lists the script commands, `help commands NAME` explains one
+    /// Explain the script language: `help commands` lists the common script commands, `help commands NAME` explains one
     /// command, and `help yaml` describes the YAML format. `help manual` lists the pages of the manual.
     Help {
-        /// Help topic: `commands`, `yaml`, `manual` or a subcommand.
+        /// Help topic: `commands`, `all` (all script commands), `courses` (their spellings in university courses), a
+        /// topic of commands such as `network`, `yaml`, `manual` or a subcommand.
         topic: Option<String>,
         /// Script command to explain when TOPIC is `commands`, as in `master help commands crash`. Page to print
         /// when TOPIC is `manual`, as in `master help manual faults`.

@@ -239,7 +239,7 @@ fn the_table_has_every_kind_and_every_subcommand() {
         "completions",
         "man",
     ];
-    let help = master(&project_with(""), "--help");
+    let help = master(&project_with(""), "help manual cli");
     let list = help.split_once("Commands:\n").unwrap().1.split_once("\n\n").unwrap().0;
     for name in list.lines().filter(|it| !it.starts_with("   ")).filter_map(|it| it.split_whitespace().next()) {
         assert!(others.contains(&name) || COLUMNS.iter().any(|(it, _)| it.starts_with(name)), "{name}");

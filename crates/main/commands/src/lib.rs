@@ -6,8 +6,8 @@
 //!    failure is printed. `state`: all else that commands read and change.
 //! 2. `execution`, `readiness`, `leaderless`, `roles`, `claims`, `dump_reliance`: what several commands share.
 //! 3. `commands`: one file for each subject, which contains its commands completely, and [`TABLE`], which lists them.
-//! 4. `check`, `request_check`, `system_check`, `membership`, `order_parser`, `reference`: checks across commands, and
-//!    help texts made from the table.
+//! 4. `check`, `request_check`, `system_check`, `membership`, `order_parser`, `reference`, `overview`: checks across
+//!    commands, and help texts made from the table.
 //! 5. `run`: [`Runner`] executes one command at a time, [`run_script`] a whole script.
 //!
 //! Observers of the run's trace write the output. [`PlainOutput`] prints only the output of commands, so that graders
@@ -44,6 +44,7 @@ mod comparison;
 mod membership;
 mod order_parser;
 mod output;
+mod overview;
 mod printing;
 mod reference;
 mod request_check;
@@ -74,9 +75,10 @@ pub use execution::WaitEnd;
 pub use intercept_fault::InterceptFault;
 pub use judge::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure, UnansweredOperations};
 pub use output::{PlainOutput, SnapshotOutput, TranscriptExplanations, Warnings, shows_warnings_twice};
+pub use overview::{overview, overview_at_prompt, overview_of_topic};
 pub use reference::{
-    HELP_WIDTH, in_columns, nearest_command, overview, reference, reference_at_prompt, reference_of,
-    reference_of_topic, reference_of_yaml, reference_sections,
+    HELP_WIDTH, in_columns, nearest_command, reference, reference_at_prompt, reference_of, reference_of_yaml,
+    reference_sections,
 };
 pub use request_check::RequestCheck;
 pub use results::{ResultsOutput, describes_system};

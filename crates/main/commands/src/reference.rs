@@ -13,7 +13,7 @@ use crate::commands::expectations::CONDITIONS;
 /// The width of a line of help, in characters: that of a small terminal. Help is the same on every terminal.
 pub const HELP_WIDTH: usize = 80;
 
-/// Returns the list of all commands for `master help commands`, each with its usage and a sentence.
+/// Returns the list of all commands for `master help all`, each with its usage and a sentence.
 #[must_use]
 pub fn reference() -> String {
     commands_with_notes(
@@ -23,8 +23,8 @@ pub fn reference() -> String {
     )
 }
 
-/// Returns the list of all commands for `help commands` at the prompt. It names the prompt's way to get help, and
-/// leaves out YAML, which cannot be typed there.
+/// Returns the list of all commands for `help all` at the prompt. It names the prompt's way to get help, and leaves out
+/// YAML, which cannot be typed there.
 #[must_use]
 pub fn reference_at_prompt() -> String {
     commands_with_notes("`help NAME`", "")
@@ -33,9 +33,7 @@ pub fn reference_at_prompt() -> String {
 /// Returns the list of all commands, with notes on the syntax that they share. `explains` names the command that
 /// explains a single one, and `in_yaml` is the note on YAML.
 fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
-    let mut text =
-        format!("A script has one command per line. These are enough for a first test:\n\n{}\n\n", first_test());
-    text.push_str(&paragraph(&format!("All commands follow, by topic. Use {explains} for details."), "", HELP_WIDTH));
+    let mut text = paragraph(&format!("All commands follow, by topic. Use {explains} for details."), "", HELP_WIDTH);
     for topic in Topic::ALL {
         text.push_str(&format!("\nTopic: {}\n", topic.name()));
         for command in commands_of(topic) {
@@ -51,28 +49,6 @@ fn commands_with_notes(explains: &str, in_yaml: &str) -> String {
         text.push_str(&format!("  {condition}\n"));
     }
     format!("{text}\n{}", syntax_notes(in_yaml, HELP_WIDTH))
-}
-
-/// The commands that most tests need, each with what it does. In this order they are a script that passes.
-const FIRST_TEST: [(&str, &str); 12] = [
-    ("cluster servers=3 clients=1 protocol=raft", "start s1, s2, s3 and the client c1"),
-    ("put c1 color blue", "write through a client"),
-    ("crash s1", "cut a server's power"),
-    ("get c1 color", "read, and print the result"),
-    ("restart s1", "start it again from its disk"),
-    ("partition s1 | s2 s3", "split the network"),
-    ("wait 2s", "let virtual time pass"),
-    ("heal", "restore the network"),
-    ("stabilize", "wait until the servers agree"),
-    ("expect get c1 color == blue", "fail unless a condition holds"),
-    ("verify linearizable", "check all operations so far"),
-    ("snapshot healed", "capture state for a golden file"),
-];
-
-/// Returns [`FIRST_TEST`] as a script with comments.
-fn first_test() -> String {
-    let width = FIRST_TEST.iter().map(|(line, _)| line.len()).max().unwrap_or(0);
-    FIRST_TEST.map(|(line, comment)| format!("  {line:width$} # {comment}")).join("\n")
 }
 
 /// Returns the notes on the syntax and the full help of each command, with their titles, in lines of this width.
@@ -110,33 +86,7 @@ fn paragraph(text: &str, margin: &str, width: usize) -> String {
     wrapped_line(&format!("{margin}{text}"), width, margin) + "\n"
 }
 
-/// Returns an overview of the prompt that fits one screen: the topics, each with the names of its commands.
-#[must_use]
-pub fn overview() -> String {
-    let names = |topic| commands_of(topic).map(|command| command.name).collect::<Vec<_>>().join(", ");
-    let topics: Vec<_> = Topic::ALL.into_iter().map(|topic| (topic.name(), names(topic))).collect();
-    let rows: Vec<_> = topics.iter().map(|(topic, names)| (*topic, names.as_str())).collect();
-    format!("{}\n\n{OVERVIEW_END}", in_columns(&rows))
-}
-
-const OVERVIEW_END: &str = "\
-help TOPIC     list the commands of a topic above: `help network`
-help NAME      describe one command: `help put`; `help commands` lists all
-verbose on     show everything that each command does, until `verbose off`
-exit, Ctrl-D   quit; Ctrl-C interrupts a command or discards a line or block
-
-To start:      cluster servers=3 clients=1
-               put c1 color blue";
-
-/// Returns the commands of a topic, each with a sentence. Returns `None` if there is no such topic.
-#[must_use]
-pub fn reference_of_topic(name: &str) -> Option<String> {
-    let topic = Topic::ALL.into_iter().find(|topic| topic.name() == name)?;
-    let rows: Vec<_> = commands_of(topic).map(|command| (command.name, command.summary)).collect();
-    Some(format!("{}\n", in_columns(&rows)))
-}
-
-fn commands_of(topic: Topic) -> impl Iterator<Item = &'static CommandInfo> {
+pub(crate) fn commands_of(topic: Topic) -> impl Iterator<Item = &'static CommandInfo> {
     TABLE.commands().chain(&*DIRECTIVES).chain([&*MAY_INFO]).filter(move |command| command.topic == topic)
 }
 
@@ -260,19 +210,4 @@ fn describe(command: &CommandInfo, width: usize) -> String {
         text.push_str(&format!("\nAt the console of a {}{own}: {}\n", console.of, console.example));
     }
     wrapped(&text, width)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn help_at_the_prompt_fits_a_small_terminal() {
-        let topics = Topic::ALL.map(|topic| reference_of_topic(topic.name()).unwrap());
-        for text in topics.into_iter().chain([overview()]) {
-            assert!(text.lines().all(|line| line.chars().count() <= HELP_WIDTH), "{text}");
-            // A small terminal has 24 lines, and the next prompt takes one.
-            assert!(text.lines().count() < 24, "{text}");
-        }
-    }
 }

@@ -21,8 +21,8 @@ use std::sync::mpsc::{self, Receiver, Sender};
 
 use splitbrain_commands::{
     Command, CommandProgress, CommandSummary, OutputForm, RequestCheck, RunOptions, Runner, Statement, TABLE,
-    Transcript, TranscriptExplanations, Verbosity, check_at_prompt, check_in_block, nearest_command, overview,
-    reference_at_prompt, reference_of, reference_of_topic, shows_warnings_twice,
+    Transcript, TranscriptExplanations, Verbosity, check_at_prompt, check_in_block, nearest_command, overview_at_prompt,
+    overview_of_topic, reference_at_prompt, reference_of, shows_warnings_twice,
 };
 use splitbrain_core::base::input_text::typed;
 use splitbrain_core::base::{SystemError, Verdict};
@@ -523,13 +523,16 @@ impl Session {
         line.split('\n').try_for_each(|line| self.save(format_args!("# {}", Quoted::new(line.as_bytes()))))
     }
 
-    /// Answers `help`, `help TOPIC`, `help NAME`, `help commands` and `help commands NAME`.
+    /// Answers `help`, `help all`, `help TOPIC` and `help NAME`. `help commands …` works as on the command line.
     fn help(&self, topic: &str) -> Result<(), SystemError> {
-        let (name, text) = match topic.strip_prefix("commands").map(str::trim) {
-            None if topic.is_empty() => (topic, Some(overview())),
-            None => (topic, reference_of_topic(topic).or_else(|| reference_of(topic))),
-            Some("") => (topic, Some(reference_at_prompt())),
-            Some(name) => (name, reference_of(name)),
+        let command = topic.strip_prefix("commands").map(str::trim);
+        let name = command.unwrap_or(topic);
+        let text = match name {
+            "" => Some(overview_at_prompt()),
+            "all" => Some(reference_at_prompt()),
+            // `network` is a command and a topic.
+            _ if command.is_some() => reference_of(name).or_else(|| overview_of_topic(name)),
+            _ => overview_of_topic(name).or_else(|| reference_of(name)),
         };
         if let Some(text) = text {
             return self.print(text.trim_end());

@@ -1,4 +1,4 @@
-//! `-h`: help that fits on a small terminal. It explains every subcommand, and the common options.
+//! `-h`, and `master --help`: help that fits on a small terminal. It explains every subcommand, and the common options.
 
 use clap::{Arg, Command, CommandFactory as _};
 use splitbrain_commands::in_columns;
@@ -11,7 +11,7 @@ const SCREEN_LINES: usize = 23;
 const MASTER: &str = "master";
 
 /// So many subcommands at the top of the list are all that a new user needs.
-const EVERYDAY_SUBCOMMANDS: usize = 5;
+const EVERYDAY_SUBCOMMANDS: usize = 6;
 
 /// The name of a subcommand or of a long option, and what it does.
 type Row = (&'static str, &'static str);
@@ -23,9 +23,6 @@ const JOBS: Row = ("jobs", "Number of parallel runs");
 /// Returns the help for a command line that asks for help, or `None` if that is the full help.
 pub fn short_help() -> Option<String> {
     let words: Vec<_> = std::env::args_os().skip(1).collect();
-    if words.iter().any(|word| word == "--help" || word == "help") {
-        return None;
-    }
     let mut command = MasterArguments::command();
     // Without `build`, a subcommand would not know its full name.
     command.build();
@@ -33,35 +30,43 @@ pub fn short_help() -> Option<String> {
         let Some(inner) = command.find_subcommand(word) else { break };
         command = inner.clone();
     }
+    if command.get_name() == MASTER {
+        return Some(summary_of_master());
+    }
+    if words.iter().any(|word| word == "--help" || word == "help") {
+        return None;
+    }
     let full_help = command.render_help().to_string();
     if full_help.lines().count() > SCREEN_LINES { Some(summary(&command)) } else { None }
 }
 
 fn summary(command: &Command) -> String {
     let name = command.get_bin_name().unwrap_or(MASTER);
-    let rows = rows_of(command, common_rows(name));
-    let rows: Vec<_> = rows.iter().map(|(label, text)| (label.as_str(), *text)).collect();
-    if name == MASTER {
-        return summary_of_master(&rows);
-    }
-    let rows = in_columns(&rows);
+    let rows = table_of(command, common_rows(name));
     let head = command.clone().help_template("{about}\n\n{usage-heading} {usage}").render_help().to_string();
     format!("{}\n\n{rows}\n\n`{name} --help` explains all options.\n", head.trim_end())
 }
 
-/// The subcommands of `master` leave no room for options, or for blank lines.
-fn summary_of_master(rows: &[(&str, &str)]) -> String {
-    let (everyday, others) = rows.split_at(EVERYDAY_SUBCOMMANDS);
+/// Returns the help of `master` itself. Its subcommands leave no room for options, or for blank lines.
+pub fn summary_of_master() -> String {
+    let master = MasterArguments::command();
+    let (everyday, others) = common_rows(MASTER).split_at(EVERYDAY_SUBCOMMANDS);
     format!(
         "Test a distributed system with a script that controls network, clocks and disks.\n\
          Usage: master SCRIPT, or master COMMAND. Example: master init && master test\n\
          {}\n\
          Other commands:\n\
          {}\n\
-         `master COMMAND -h` shows the main options, and `master --help` all for SCRIPT.\n",
-        in_columns(everyday),
-        in_columns(others)
+         `master COMMAND -h` shows options; `master run --help` also has the exit codes.\n",
+        table_of(&master, everyday),
+        table_of(&master, others)
     )
+}
+
+fn table_of(command: &Command, common: &[Row]) -> String {
+    let rows = rows_of(command, common);
+    let rows: Vec<_> = rows.iter().map(|(label, text)| (label.as_str(), *text)).collect();
+    in_columns(&rows)
 }
 
 /// Returns the subcommands and options that `common` explains, in its order, each with its label.
@@ -90,12 +95,12 @@ const COMMON: &[(&str, &[Row])] = &[
     (
         MASTER,
         &[
-            ("run", "Run SCRIPT or standard input (the default); -v prints every step"),
-            ("init", "Write a first test and a CI workflow"),
-            ("test", "Compare scripts with their golden files"),
-            ("show", "Show a run as a diagram"),
-            ("help", "`help commands` lists the script commands, `help manual` the manual"),
+            ("init", "Write a first test, or ready fault tests for your store"),
+            ("test", "Run all scripts, and compare them with their golden files"),
             ("explore", "Search for faults that make a check fail"),
+            ("show", "Show a run as a diagram"),
+            ("run", "Run SCRIPT or standard input (the default); -v prints every step"),
+            ("help", "`help commands` lists the script commands, `help manual` the manual"),
             ("crashes", "Crash a server before each of its disk calls in turn"),
             ("debug", "Open gdb on a node at a failure"),
             ("compare", "Compare the performance of protocols on one script"),

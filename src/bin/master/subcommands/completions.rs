@@ -32,10 +32,13 @@ fn help<'a>(subcommands: impl Iterator<Item = &'a Command>) -> Command {
         TABLE.commands().chain(&*splitbrain_script::DIRECTIVES).chain([&*splitbrain_script::MAY_INFO]).flat_map(
             |command| command.names().map(|name| described(name.to_owned(), Some(command.summary.to_owned()))),
         );
-    let commands = described("commands".to_owned(), Some("List the script commands".to_owned())).subcommands(commands);
+    let commands =
+        described("commands".to_owned(), Some("List the common script commands".to_owned())).subcommands(commands);
     let manual = described("manual".to_owned(), Some("List the pages of the manual".to_owned()));
     let manual = manual.subcommands(manual::names().map(|name| described(name.to_owned(), None)));
-    Command::new("help").disable_help_subcommand(true).subcommands(topics).subcommands([commands, manual])
+    let all = described("all".to_owned(), Some("List all script commands".to_owned()));
+    let courses = described("courses".to_owned(), Some("List the courses' spellings".to_owned()));
+    Command::new("help").disable_help_subcommand(true).subcommands(topics).subcommands([commands, all, courses, manual])
 }
 
 fn described(name: String, about: Option<String>) -> Command {

@@ -1,29 +1,32 @@
 //! `master help`: explains the program, its subcommands and the commands of scripts, and prints the manual.
 
 use clap::CommandFactory as _;
-use splitbrain_commands::{nearest_command, reference, reference_of, reference_of_topic, reference_of_yaml};
+use splitbrain_commands::{nearest_command, overview, overview_of_topic, reference, reference_of, reference_of_yaml};
 use splitbrain_core::base::{ToolError, Verdict};
 use splitbrain_explore::planted::BUGS;
 
 use crate::arguments::MasterArguments;
+use crate::arguments::short_help::summary_of_master;
 use crate::shared::manual;
 use crate::shared::output::{print, prose};
 
 /// Explains a topic. With the topic `commands`, `name` is the command to explain, and with `manual`, the page to
-/// print. If it is empty, all of them are listed.
+/// print. If it is empty, the common commands or all pages are listed.
 pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, ToolError> {
     let text = match topic {
-        None => Some(MasterArguments::command().render_help().to_string()),
-        Some("commands") if name.is_empty() => Some(reference()),
-        Some("commands") => reference_of(name),
+        None => Some(summary_of_master()),
+        Some("all") => Some(reference()),
+        Some("commands") if name.is_empty() => Some(overview()),
+        Some("commands") if name == "all" => Some(reference()),
+        Some("commands") => reference_of(name).or_else(|| overview_of_topic(name)),
         Some("manual") if name.is_empty() => Some(manual::contents()),
         // The manual links to these two pages, which are generated from the help.
-        Some("manual") if manual::name_in(name) == "cli" => return help(None, ""),
+        Some("manual") if manual::name_in(name) == "cli" => Some(MasterArguments::command().render_help().to_string()),
         Some("manual") if manual::name_in(name) == "commands" => Some(reference()),
         Some("manual") => Some(manual::page(name)?),
         Some("yaml") => Some(reference_of_yaml()),
         Some(topic) => subcommand_help(topic, name)
-            .or_else(|| reference_of_topic(topic))
+            .or_else(|| overview_of_topic(topic))
             .or_else(|| reference_of(topic))
             .or_else(|| manual::page(topic).ok()),
     };
@@ -31,7 +34,7 @@ pub fn help(topic: Option<&str>, name: &str) -> Result<Verdict, ToolError> {
         (Some(text), _) => print(format!("{}\n", text.trim_end())),
         (None, Some("commands")) => {
             let near = nearest_command(name).map_or_else(String::new, |near| format!("did you mean `{near}`? "));
-            Err(ToolError::usage(format!("unknown command `{name}`; {near}`master help commands` lists all commands")))
+            Err(ToolError::usage(format!("unknown command `{name}`; {near}`master help all` lists all commands")))
         }
         (None, topic) => Err(ToolError::usage(format!(
             "unknown help topic `{}`; try `master help`, `master help commands`, `master help yaml` or \

@@ -38,7 +38,7 @@ impl Command for MarkFaults {
         CommandInfo {
             name: "nemesis",
             phase: Phase::TakesTime,
-            summary: "Mark a period in which `master explore --script` injects faults.",
+            summary: "Mark a period in which `master explore` injects faults.",
             details: "The search injects faults for TIME, or while the lines between `nemesis begin` and `nemesis end` \
                       run. It then heals the network and restarts the servers that it killed, so the following lines \
                       are the checks. Outside a search, no faults are injected or healed, and `nemesis for TIME` is the \
