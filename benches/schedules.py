@@ -67,8 +67,9 @@ def cpu_seconds(command: list[str], work: Path) -> float:
 
 def run_hash(master: str, case: Case, work: Path) -> str:
     """Returns the trace hash of a script, or the digest of a search. Hashing takes time, so this is a separate run."""
-    option = [] if case.arguments[0] == "explore" else ["--trace-hash"]
-    return str(re.findall(r"\b[0-9a-f]{32}\b", run([master, *option, *case.arguments], work))[-1])
+    is_search = case.arguments[0] == "explore"
+    arguments = [*case.arguments, "--format", "json"] if is_search else ["--trace-hash", *case.arguments]
+    return str(re.findall(r"\b[0-9a-f]{32}\b", run([master, *arguments], work))[-1])
 
 
 def own_share(master: str, case: Case, work: Path) -> str:

@@ -112,7 +112,8 @@ fn progress_stays_in_one_line_and_is_erased_before_the_report() {
         seen.signal("INT");
         seen.wait_for(&format!("{ERASE}{report}"));
         seen.assert_left(130);
-        let (updates, _) = seen.text.rsplit_once(ERASE).expect("waited for");
+        let (updates, result) = seen.text.rsplit_once(ERASE).expect("waited for");
+        assert_eq!(result.contains(" of 100000000"), arguments.starts_with("--seeds"), "{result}");
         assert!(updates.split(ERASE).all(|line| line.len() < COLUMNS && !line.contains('\n')), "{updates:?}");
     }
 }

@@ -69,7 +69,7 @@ fn the_example_of_the_manual_fails_as_shown_and_passes_with_a_sync() {
     assert_eq!(project.master(&[saved]).output().unwrap().status.code(), Some(1));
     assert_eq!(project.master(&["state.txt"]).output().unwrap().status.code(), Some(0));
     let fixed = project_with(&script.replace("mv new", "sync new; mv new"));
-    assert_says(&run_crashes(&fixed, &[]), 0, "crash points: 12, failed: 0");
+    assert_says(&run_crashes(&fixed, &[]), 0, "no failure found at 12 crash points");
 }
 
 #[needs(namespaces, ptrace)]
@@ -145,7 +145,7 @@ fn a_crash_before_the_first_acknowledged_write_passes_unless_the_whole_load_has_
         project.write("store.py", STORE.replace("REPLY", reply));
         run_crashes(&project, &["--calls", "1"])
     };
-    assert_says(&crashes(r#"{"type": "write_ok"}"#), 0, "crash points: 1, failed: 0");
+    assert_says(&crashes(r#"{"type": "write_ok"}"#), 0, "no failure found at 1 crash point");
     assert_says(&crashes(r#"{"type": "error", "code": 11}"#), 5, "no write was acknowledged");
 }
 

@@ -62,7 +62,7 @@ fn a_finding_names_its_call_and_its_script_passes_after_the_fix() {
 #[test]
 #[ignore = "slow"]
 fn a_pass_lists_the_calls_and_the_faults_that_each_has_survived() {
-    let report = master(&shop(SHOP), &format!("{EXPLORE} --calls --deny-warnings"), 0);
+    let report = master(&shop(SHOP), &format!("{EXPLORE} --calls --deny-warnings -v"), 0);
     insta::assert_snapshot!(report.split("\nmessages ").next().unwrap());
 }
 
@@ -76,7 +76,7 @@ fn shards_add_up_to_the_whole_sweep_with_its_recovery_calls_and_accepted_failure
     let ids = report.lines().filter_map(|line| line.strip_prefix("id: "));
     let options: Vec<_> = ids.map(|id| format!("--accept {id}=known")).collect();
     let sweep = format!("{sweep} {}", options.join(" "));
-    let report = master(&project, &sweep, 0);
+    let report = master(&project, &format!("{sweep} -v"), 0);
     assert_says(&report, "schedules: known");
     assert_says(&report, "failed, but accepted: lose-");
     let json = |arguments: &str| project.run_line(&format!("{arguments} --format json")).stdout;
@@ -120,7 +120,8 @@ fn a_sweep_warns_of_calls_that_it_has_not_tested() {
     ] {
         let report = master(&shop(script), &format!("{EXPLORE} {options} --deny-warnings"), 1);
         assert_says(&report, words);
-        assert_says(&report, "found: 0");
+        assert_says(&report, "no failure found");
+        assert_says(&report, "outside the fault period warning:");
     }
 }
 
@@ -135,7 +136,7 @@ fn an_id_lists_the_numbers_that_it_accepts_and_an_exact_id_accepts_no_others() {
     let id = field(&found, "id: ");
     let seed = field(&found, "seed ").split(':').next().unwrap();
 
-    let all = golden(&project.run_line(&format!("{search} --seeds 1..20 --accept {id}=known")));
+    let all = golden(&project.run_line(&format!("{search} --seeds 1..20 --accept {id}=known -v")));
     for words in ["started 2 times", "started 3 times", "covers messages with different numbers", "found: 0"] {
         assert_says(&all, words);
     }

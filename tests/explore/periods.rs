@@ -40,8 +40,7 @@ fn a_repeated_request_is_found_and_the_saved_script_passes_after_the_fix() {
     let directory = Project::new();
     let search = "explore --script s.txt --out found --jobs 1 --faults network --seeds 1..10";
     let report = master(&directory, COUNTER, search);
-    let without_digest: Vec<_> = report.lines().filter(|line| !line.starts_with("digest")).collect();
-    assert_output!(without_digest.join("\n"));
+    assert_output!(report);
     let saved = fs::read_dir(directory.join("found")).unwrap().next().unwrap().unwrap().path();
     let saved = fs::read_to_string(saved).unwrap();
     let repeated = master(&directory, &saved, "s.txt");

@@ -42,7 +42,7 @@ fn finding(project: &Project, (bug, fix): (&str, &str)) -> String {
 fn a_missing_sync_is_found_only_with_power() {
     let project = project_with_store("never-syncs");
     let narrowed = explore(&project, "--faults processes --seeds 1..2", 0);
-    assert!(narrowed.lines().any(|line| line.starts_with("not tried") && line.contains("power")), "{narrowed}");
+    assert!(narrowed.lines().any(|line| line.contains("; not tried: ") && line.contains("power")), "{narrowed}");
     assert!(explore(&project, "--seeds 1..5", 1).contains("\nfaults: power\n"));
     let script = finding(&project, ("never-syncs", "syncs"));
     assert!(
@@ -64,7 +64,7 @@ fn an_answer_before_the_end_of_a_sync_is_found() {
 #[test]
 #[ignore = "slow"]
 fn a_store_that_syncs_is_not_accused() {
-    let output = explore(&project_with_store("syncs"), "--seeds 1..6", 0);
+    let output = explore(&project_with_store("syncs"), "--seeds 1..6 -v", 0);
     assert!(
         output.contains("changes of disks") && output.contains("durable 6") && !output.contains("no schedule had"),
         "{output}"
@@ -85,7 +85,7 @@ fn redis_loses_writes_unless_it_always_syncs() {
 #[ignore = "slow"]
 fn built_in_servers_of_a_script_lose_power_too() {
     let project = Project::with_script("cluster servers=3 protocol=raft\nwait 1s\nworkload durable rate=5 time=8s\n");
-    let output = explore(&project, "--faults power --seeds 1..2", 0);
+    let output = explore(&project, "--faults power --seeds 1..2 -v", 0);
     assert!(output.contains("restarts") && output.contains("not tried: network, processes (--faults"), "{output}");
 }
 

@@ -34,7 +34,7 @@ fn a_server_need_not_become_ready_while_its_peers_are_unreachable() {
     for ending in ENDINGS {
         let (report, saved) =
             master(&script("sound", ending), "explore --script s.txt --faults all,power --seeds 1..12");
-        assert!(report.contains("schedules: 12, found: 0") && saved.is_empty(), "{report}");
+        assert!(report.contains("no failure found in 12 schedules") && saved.is_empty(), "{report}");
     }
 }
 

@@ -433,10 +433,31 @@ fn shard_without_seeds_reports_nothing() {
 }
 
 #[test]
+fn a_pass_takes_two_lines_and_names_what_was_not_tried() {
+    let project = Project::with_script("cluster servers=3 protocol=raft\nworkload lin-kv rate=5 time=2s\n");
+    let explore = |options: &str| {
+        let output = project.run_line(&format!("explore s.txt --faults network --seeds 1 {options}"));
+        assert!(output.status.success(), "{}", golden(&output));
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let short = explore("");
+    let [verdict, evidence] = Vec::from_iter(short.lines())[..] else { panic!("{short}") };
+    assert!(verdict.starts_with("no failure found in 1 schedule; not tried: ") && verdict.contains("power"), "{short}");
+    assert!(evidence.starts_with("evidence: 1 seed, "), "{short}");
+    let verbose = explore("-v");
+    let rest = verbose.strip_prefix(&short).expect(&verbose);
+    for part in ["(--faults leaves them out)\n", "\nmessages ", ", states: ", "\ndigest: "] {
+        assert!(rest.contains(part), "{verbose}");
+    }
+    // A scope has no statistics.
+    assert_eq!(project.run_line("explore --scope -v").status.code(), Some(2));
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_search_that_finds_nothing_says_what_it_has_tried_with_any_number_of_jobs() {
     let explore = |more: &[&str]| {
-        Run::start(&[&["explore", "--protocol", "gossip", "--seeds", "1..100"], more].concat(), "").end()
+        Run::start(&[&["explore", "--protocol", "gossip", "--seeds", "1..100", "-v"], more].concat(), "").end()
     };
     let (one, three) = (explore(&["--jobs", "1"]), explore(&["--jobs", "3"]));
     assert_eq!(one.stdout, three.stdout);
@@ -458,7 +479,7 @@ fn a_program_that_saves_nothing_is_found_and_one_that_saves_passes_the_script() 
     let spared = explore(&["--faults", "network", "--seeds", "1..2"]);
     // One server has no links to disturb.
     let output = golden(&spared);
-    assert!(output.starts_with("exit code: 0\n") && output.contains("found: 0"), "{output}");
+    assert!(output.starts_with("exit code: 0\n") && output.contains("no failure found"), "{output}");
     assert!(output.contains("warning: 2 schedules (seeds 1, 2): no fault had an effect"), "{output}");
     let found = explore(&["--seeds", "1"]);
     assert!(

@@ -26,7 +26,7 @@ fn list_of_calls(report: &str) -> &str {
 #[needs(cc, ptrace)]
 #[test]
 fn rounds_give_the_results_of_single_runs_with_fewer_starts() {
-    let sweep = format!("{EXPLORE} --calls lose-reply,hang,kill-callee --deny-warnings");
+    let sweep = format!("{EXPLORE} --calls lose-reply,hang,kill-callee --deny-warnings -v");
     let alone = master(&shop(&shop_in_rounds().replace("{nemesis.round}", "1")), &sweep, 0);
     let in_rounds = master(&shop(&shop_in_rounds()), &sweep, 0);
     assert_eq!(list_of_calls(&in_rounds), list_of_calls(&alone));
@@ -73,7 +73,7 @@ fn a_failure_that_needs_two_rounds_keeps_both() {
     assert_eq!(report.matches("\nnemesis begin").count(), 2, "{report}");
     master(&project, field(&report, "saved: "), 1);
     let accepted =
-        format!("{EXPLORE} --calls lose-reply,lose-request,slow-request --accept {}=known", field(&report, "id: "));
+        format!("{EXPLORE} --calls lose-reply,lose-request,slow-request -v --accept {}=known", field(&report, "id: "));
     assert_says(
         &master(&project, &accepted, 0),
         "survived: slow-request failed, but accepted: lose-reply lose-request",
@@ -159,7 +159,7 @@ fn a_late_recovery_is_listed_and_a_finding_shows_the_callers_error() {
     );
     let sweep_with = |check: &str, code| {
         let project = Project::with_files(&[("s.txt", &*format!("{setup}{check}\n")), ("worker.sh", worker)]);
-        master(&project, &format!("{EXPLORE} --calls lose-request --deny-warnings"), code)
+        master(&project, &format!("{EXPLORE} --calls lose-request --deny-warnings -v"), code)
     };
     let report = sweep_with("exec c1 \"redis-cli -h db ping\"", 1);
     assert_says(&report, "worker -> db: INCR refunds not tested");
@@ -178,7 +178,7 @@ fn each_request_of_an_unknown_protocol_is_tried() {
              expect exec c1 \"python3 -S counter.py r\" <= 1\n"
         );
         let project = Project::with_files(&[("s.txt", &*script), ("counter.py", include_str!("counter.py"))]);
-        master(&project, &format!("{EXPLORE} --calls lose-reply --deny-warnings"), code)
+        master(&project, &format!("{EXPLORE} --calls lose-reply --deny-warnings -v"), code)
     };
     assert_says(&sweep_of(&"r".repeat(16), 0), "request 12+ on port 7000 survived: lose-reply 5 of 5 requests tried");
     assert_says(&sweep_of(&format!("{}ar", "r".repeat(14)), 1), "(occurrence 4)");
@@ -197,7 +197,7 @@ fn outages_run_last() {
     for shard in 1..=2 {
         project.write(format!("results/{shard}.json"), json(&format!("{sweep} --shard {shard}/2")));
     }
-    let digest = |arguments: &str| field(&golden(&project.run_line(arguments)), "digest: ").to_owned();
+    let digest = |arguments: &str| field(&golden(&project.run_line(&format!("{arguments} -v"))), "digest: ").to_owned();
     assert_eq!(digest("explore merge results"), digest(&sweep));
 }
 

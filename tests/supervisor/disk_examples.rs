@@ -106,7 +106,7 @@ fn the_tutorial_finds_two_bugs_and_fixes_them() {
     stdout_of(&run(directory, &["store.txt"], ""));
     assert_prints(directory, Page::read(PAGE).block("console", "failed: 6"), 1);
     use_save(Page::read(PAGE).block("python", "os.rename"));
-    assert_prints(directory, Page::read(PAGE).block("console", "crash points: 16"), 0);
+    assert_prints(directory, Page::read(PAGE).block("console", "at 16 crash points"), 0);
 }
 
 #[needs(ptrace)]

@@ -192,7 +192,8 @@ fn a_search_partitions_and_kills_the_servers() {
     let path = directory.join("echo.txt");
     let check = "async w = exec c1 \"NODE watch 7001 1 a 1 b 1 c\" within 60s\n";
     fs::write(&path, with_program(&format!("{ECHOES}{check}"))).expect("it can be written");
-    let output = run(&["explore", "--script", &path.display().to_string(), "--seeds", "1..4", "--faults", "all"], "");
+    let output =
+        run(&["explore", "--script", &path.display().to_string(), "--seeds", "1..4", "--faults", "all", "-v"], "");
     assert!(output.starts_with("exit code: 0\n") && output.contains("schedules: 4, found: 0"), "{output}");
     assert!(output.contains("tcp:7001") && output.contains("restarts"), "{output}");
 }

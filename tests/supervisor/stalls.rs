@@ -107,7 +107,7 @@ fn a_search_finds_nothing_in_the_fixed_program() {
     let seeds = format!("{FAILING_SEED}..{}", FAILING_SEED + count - 1);
     let output = search(&bank(), &BANK.replace("./bank", "./bank fixed"), &seeds);
     assert!(
-        output.starts_with("exit code: 0") && output.contains(&format!("schedules: {count}, found: 0")),
+        output.starts_with("exit code: 0") && output.contains(&format!("no failure found in {count} schedule")),
         "{output}"
     );
 }

@@ -24,7 +24,7 @@ pub use grade::{GradeArguments, GradingTime, SandboxChoice};
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
 pub use records::{CheckArguments, CompareArguments, HistoryArguments, HistoryChecker, ReplayArguments, ShowArguments};
 pub use run::{FormatArguments, RunArguments, ShownPackets};
-pub use shared::{ParameterOptions, ReportFormat, WallLimits, WarningOptions, system_option, time_value};
+pub use shared::{ParameterOptions, ReportFormat, SearchOutput, WallLimits, WarningOptions, system_option, time_value};
 pub use test::{Format, TestArguments};
 
 /// The end of the full help of `master`, and of `master run`.

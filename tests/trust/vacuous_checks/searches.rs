@@ -46,7 +46,7 @@ fn every_check_after_the_faults_counts_as_evidence() {
     for (protocol, line, code) in cases.into_iter().step_by(one_of(5)) {
         let start = format!("cluster servers=1 clients=1 protocol={protocol}\nput c1 x 1\nnemesis for 3s\n");
         let directory = project_with(&format!("{start}joinClient c1 s1\n{line}\n"));
-        assert_says(&master(&directory, "explore --script s.txt --seeds 1..3 --faults power"), code, "found: 0");
+        assert_says(&master(&directory, "explore --script s.txt --seeds 1..3 --faults power -v"), code, "found: 0");
     }
 }
 

@@ -10,7 +10,7 @@ use splitbrain_core::base::{Shard, Span, grouped, whole_number, whole_units};
 use splitbrain_explore::MAX_CRASH_SEEDS;
 
 use crate::arguments::explore::FOUND;
-use crate::arguments::shared::{ParameterOptions, ReportFormat, WarningOptions, first_and_last};
+use crate::arguments::shared::{ParameterOptions, SearchOutput, WarningOptions, first_and_last};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -58,9 +58,8 @@ pub struct CrashesArguments {
     /// Directory in which to save one script for each group of failing crash points.
     #[arg(long, value_name = "DIR", default_value = FOUND)]
     pub out: PathBuf,
-    /// Output format.
-    #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
-    pub format: ReportFormat,
+    #[command(flatten)]
+    pub output: SearchOutput,
     /// Maximum real time, in seconds, for shrinking one failure [default: 120].
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 0..=u64::MAX))]
     pub shrink_limit: Option<u64>,

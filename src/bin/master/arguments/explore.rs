@@ -14,7 +14,7 @@ use splitbrain_process::TimeMode;
 use splitbrain_protocols::{Protocol, raft};
 use splitbrain_script::Assignment;
 
-use crate::arguments::shared::{ReportFormat, TIME_HELP, WarningOptions, first_and_last, time_modes, workloads};
+use crate::arguments::shared::{SearchOutput, TIME_HELP, WarningOptions, first_and_last, time_modes, workloads};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -124,14 +124,13 @@ pub struct ExploreArguments {
     /// Test every sequence of client operations and faults up to a given size, instead of random sequences. BOUNDS sets
     /// the number of servers and the maximum numbers of operations and faults (see `master help manual scopes`)
     /// [default: servers=3,operations=2,faults=2].
-    #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "findings", "faults", "servers", "workload", "gateway", "deny_warnings"])]
+    #[arg(long, value_name = "BOUNDS", num_args = 0..=1, default_missing_value = "servers=3,operations=2,faults=2", conflicts_with_all = ["seeds", "shard", "run", "script", "findings", "faults", "servers", "workload", "gateway", "deny_warnings", "verbose"])]
     pub scope: Option<splitbrain_explore::Scope>,
     /// Directory in which to save the scripts that reproduce the failures.
     #[arg(long, value_name = "DIR", default_value = FOUND)]
     pub out: PathBuf,
-    /// Output format.
-    #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
-    pub format: ReportFormat,
+    #[command(flatten)]
+    pub output: SearchOutput,
     /// Maximum real time, in seconds, that a server of --run or SCRIPT may take to handle one input, such as a message.
     #[arg(long, value_name = "SECONDS", default_value_t = limits::STEP_WALL_SECONDS, conflicts_with_all = ["plant", "scope"], allow_negative_numbers = true, value_parser = whole_units(Span::seconds(1), 1..=u64::MAX))]
     pub step_limit: u64,
@@ -209,9 +208,8 @@ pub struct MergeArguments {
     /// Directory in which to save the scripts that reproduce the failures.
     #[arg(long, value_name = "DIR", default_value = FOUND)]
     pub out: PathBuf,
-    /// Output format.
-    #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
-    pub format: ReportFormat,
+    #[command(flatten)]
+    pub output: SearchOutput,
     #[command(flatten)]
     pub warnings: WarningOptions,
 }

@@ -19,6 +19,17 @@ pub enum ReportFormat {
     Json,
 }
 
+// How the result of a search is printed.
+#[derive(Args, Clone, Copy)]
+pub struct SearchOutput {
+    /// Output format.
+    #[arg(long, value_enum, default_value_t = ReportFormat::Human)]
+    pub format: ReportFormat,
+    /// Also print the statistics of the search, and why it has not tried some faults. JSON always has these.
+    #[arg(long, short)]
+    pub verbose: bool,
+}
+
 pub(super) fn first_and_last(text: &str) -> Result<(u64, u64), String> {
     let (first, last) = text.split_once("..").unwrap_or((text, text));
     let number = |text: &str| text.parse::<u64>().ok().filter(|seed| *seed <= limits::GREATEST_SEED);

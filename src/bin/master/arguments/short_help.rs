@@ -18,6 +18,7 @@ type Row = (&'static str, &'static str);
 
 const TRANSCRIPT: Row = ("transcript", "Print every command with its time and effects");
 const SEED: Row = ("seed", "Use this random seed");
+const STATISTICS: Row = ("verbose", "Also print the statistics of the search");
 const JOBS: Row = ("jobs", "Number of parallel runs");
 
 /// Returns the help for a command line that asks for help, or `None` if that is the full help.
@@ -198,6 +199,7 @@ const COMMON: &[(&str, &[Row])] = &[
             ("calls", "Try each fault at each call between services"),
             ("seeds", "Seeds to try; each gives one fault schedule"),
             ("out", "Directory for scripts that reproduce failures"),
+            STATISTICS,
             JOBS,
         ],
     ),
@@ -208,6 +210,7 @@ const COMMON: &[(&str, &[Row])] = &[
             ("torn", "Whether to keep a random part of the unsynced data"),
             ("calls", "Crash only before these disk calls"),
             ("out", "Directory for scripts that reproduce failures"),
+            STATISTICS,
             JOBS,
         ],
     ),

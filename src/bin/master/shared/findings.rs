@@ -1,20 +1,23 @@
 //! Prints the report of a search.
+//!
+//! A pass takes two lines, and more only for what qualifies it, such as a warning. `--verbose` adds the statistics.
 
 use std::path::Path;
 
 use splitbrain_checker::consistency::SHOW_ANY_SCRIPT;
 use splitbrain_core::base::{ShellCommand, ToolError, Verdict, counted, shell_word};
-use splitbrain_explore::{ReportedSchedule, SearchReport};
+use splitbrain_explore::{ReportedSchedule, SearchReport, Tally};
 use splitbrain_golden::{BUILT_IN, has_project_system};
 
-use crate::arguments::{ReportFormat, WarningOptions};
+use crate::arguments::{ReportFormat, SearchOutput, WarningOptions};
 use crate::shared::output::{print, prose};
 use crate::shared::verdicts::final_verdict;
 
 /// Prints the result of a search.
-pub fn print_report(report: &SearchReport, format: ReportFormat) -> Result<Verdict, ToolError> {
-    match format {
-        ReportFormat::Human => print(text_of(report)),
+pub fn print_report(report: &SearchReport, output: SearchOutput) -> Result<Verdict, ToolError> {
+    match output.format {
+        ReportFormat::Human if output.verbose => print(text_of(report) + &statistics(report)),
+        ReportFormat::Human => print(text_of(report) + &without_statistics(report)),
         ReportFormat::Json => print(serde_json::to_string(report).expect("texts and numbers") + "\n"),
     }
 }
@@ -39,22 +42,14 @@ fn text_of(report: &SearchReport) -> String {
         text.push_str("Shards that kept searching found more failures:\n\n");
         text.extend(report.found_later.iter().map(with_seed));
     }
-    text + &verdict_in_words(report) + &statistics(report)
+    text + &verdict_in_words(report)
 }
 
 /// Returns the verdict, unless findings are the verdict, and what qualifies it.
 fn verdict_in_words(report: &SearchReport) -> String {
     let mut text = String::new();
     if report.verdict() == Verdict::Passed {
-        let new = if report.accepted.iter().any(|failure| !failure.seeds.is_empty()) { " new" } else { "" };
-        let extent = match &report.points {
-            Some(points) => format!("at {}", counted(points.tested, "crash point")),
-            None => format!("in {}", counted(report.schedules, "schedule")),
-        };
-        text += &format!("no{new} failure found {extent}\n");
-        for group in report.untried_groups() {
-            text += &prose(&format!("not tried: {group}\n"));
-        }
+        text += &prose(&headline_of_pass(report));
     }
     if let Some(reason) = report.undecided {
         text += &prose(&format!("undecided: {reason}\n"));
@@ -70,19 +65,51 @@ fn verdict_in_words(report: &SearchReport) -> String {
     text
 }
 
-fn statistics(report: &SearchReport) -> String {
-    if let Some(points) = &report.points {
-        return points.to_string();
-    }
-    let SearchReport { schedules, states, digest, .. } = report;
-    let tally = match &report.tried {
-        Some(tally) if *schedules > 0 => format!("\n{tally}\n"),
-        _ => String::new(),
+/// Says how far a search has got, and what it has left out.
+fn headline_of_pass(report: &SearchReport) -> String {
+    let new = if report.accepted.iter().any(|failure| !failure.seeds.is_empty()) { " new" } else { "" };
+    let extent = match &report.points {
+        Some(points) => format!("at {}", counted(points.tested, "crash point")),
+        None if report.schedules < report.seeds() => format!("in {} of {} schedules", report.schedules, report.seeds()),
+        None => format!("in {}", counted(report.schedules, "schedule")),
     };
-    let is_early = *schedules < report.seeds() && report.found.len() < report.findings;
+    let mut untried: Vec<_> = report.untried.keys().cloned().collect();
+    let calls = report.tried.as_ref().map_or(0, |tally| tally.calls.outside_period_count());
+    if calls > 0 {
+        untried.push(format!("{} outside the fault period", counted(calls, "call")));
+    }
+    let untried = if untried.is_empty() { String::new() } else { format!("; not tried: {}", untried.join(", ")) };
+    format!("no{new} failure found {extent}{untried}\n")
+}
+
+/// Returns the part of the statistics that a reader must not miss.
+fn without_statistics(report: &SearchReport) -> String {
+    let mut text = report.tried.as_ref().map(Tally::limitations).unwrap_or_default();
+    if report.verdict() != Verdict::Passed {
+        text += &match &report.points {
+            Some(points) => points.to_string(),
+            None => format!("{}\n", totals(report)),
+        };
+    }
+    text
+}
+
+fn statistics(report: &SearchReport) -> String {
+    let mut text: String =
+        report.untried_groups().iter().map(|group| prose(&format!("not tried: {group}\n"))).collect();
+    if let Some(points) = &report.points {
+        return text + &points.to_string();
+    }
+    if let Some(tally) = report.tried.as_ref().filter(|_| report.schedules > 0) {
+        text += &format!("\n{tally}\n");
+    }
+    text + &format!("{}, states: {}\ndigest: {}\n", totals(report), report.states, report.digest)
+}
+
+fn totals(report: &SearchReport) -> String {
+    let is_early = report.schedules < report.seeds() && report.found.len() < report.findings;
     let of_all = if is_early { format!(" of {}", report.seeds()) } else { String::new() };
-    let found = report.found.len() + report.found_later.len();
-    format!("{tally}schedules: {schedules}{of_all}, found: {found}, states: {states}\ndigest: {digest}\n")
+    format!("schedules: {}{of_all}, found: {}", report.schedules, report.found.len() + report.found_later.len())
 }
 
 /// Returns `label` and what is wrong, the script that shows it, and the commands that repeat it. `time` is the value

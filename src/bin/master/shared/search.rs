@@ -9,7 +9,7 @@ use splitbrain_explore::{Campaign, SearchContext, SearchReport, SearchSubject, S
 use splitbrain_orchestrator::Interruption;
 use splitbrain_process::{TimeMode, WallLimit, listen_for_signals};
 
-use crate::arguments::{ParameterOptions, ReportFormat, WallLimits, WarningOptions};
+use crate::arguments::{ParameterOptions, SearchOutput, WallLimits, WarningOptions};
 use crate::shared::findings::{print_report, verdict_of};
 use crate::shared::input::{Extent, read_source};
 use crate::shared::notes::note_first_values;
@@ -23,7 +23,7 @@ use crate::shared::waiting::announce;
 pub struct SearchRun<'r> {
     pub out: &'r Path,
     pub jobs: usize,
-    pub format: ReportFormat,
+    pub output: SearchOutput,
     pub warnings: WarningOptions,
     pub wall_limit: Option<u64>,
     pub shrink_limit: Option<u64>,
@@ -60,7 +60,7 @@ impl SearchRun<'_> {
         let result = Campaign { subject, part, out: self.out, context }.run();
         drop((progress, removal, orphans));
         let report = result?;
-        print_report(&report, self.format)?;
+        print_report(&report, self.output)?;
         if let Some(notice) = &report.notice {
             tell(format_args!("notice: {notice}"));
         }

@@ -39,7 +39,7 @@ pub fn crashes(arguments: &CrashesArguments) -> Result<Verdict, ToolError> {
     let run = SearchRun {
         out: &arguments.out,
         jobs: workers::count(arguments.jobs).get(),
-        format: arguments.format,
+        output: arguments.output,
         warnings: arguments.warnings,
         wall_limit: arguments.wall_limit,
         shrink_limit: arguments.shrink_limit,

@@ -37,7 +37,7 @@ pub fn explore(arguments: &ExploreArguments) -> Result<Verdict, ToolError> {
     let run = SearchRun {
         out: &arguments.out,
         jobs: arguments.jobs(),
-        format: arguments.format,
+        output: arguments.output,
         warnings: arguments.warnings,
         wall_limit: arguments.wall_limit,
         shrink_limit: arguments.shrink_limit,

@@ -71,6 +71,11 @@ impl CallTally {
         self.results.values().filter(|results| results.is_empty()).count() as u64
     }
 
+    /// Returns how many calls come only before or after the fault period, and so get no fault.
+    pub fn outside_period_count(&self) -> u64 {
+        self.before_period.union(&self.after_period).filter(|call| !self.results.contains_key(*call)).count() as u64
+    }
+
     /// Returns a write of a recovery that has had no fault, because it comes too late.
     pub fn first_untested_late_write(&self) -> Option<&str> {
         self.late_recovery.iter().find(|call| !self.results.contains_key(*call)).map(String::as_str)

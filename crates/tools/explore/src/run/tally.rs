@@ -108,6 +108,24 @@ pub struct TypeTally {
 }
 
 impl Tally {
+    /// Returns lines on what the schedules have not reached, although that is no gap. Usually there are none.
+    #[must_use]
+    pub fn limitations(&self) -> String {
+        let mut text = String::new();
+        if self.refused_starts > 0 {
+            text +=
+                &format!("schedules that ended at a refusal to start after a disk error: {}\n", self.refused_starts);
+        }
+        let never_held: Vec<_> = self.assertions.iter().filter(|(_, it)| it.schedules == 0).collect();
+        if !never_held.is_empty() {
+            text += &format!("assertions that never held: {} of {}\n", never_held.len(), self.assertions.len());
+        }
+        for (message, it) in never_held {
+            text += &format!("  {} `{message}`\n", it.kind.name());
+        }
+        text
+    }
+
     /// Adds the counts of another run of the same schedule.
     pub fn add_run(&mut self, other: &Self) {
         let unjudged = self.unjudged.min(other.unjudged);
@@ -173,21 +191,11 @@ impl Display for Tally {
         if self.calls.is_empty() || !self.events.is_empty() {
             write_counts(f, "events:", &self.events.iter().map(in_words).collect())?;
         }
-        if self.refused_starts > 0 {
-            writeln!(f, "schedules that ended at a refusal to start after a disk error: {}", self.refused_starts)?;
-        }
         // Expectations are not counted, so "none" would read like a failure of a script that has only those.
         if !self.checks.is_empty() {
             write_counts(f, "schedules that passed each check:", &self.checks)?;
         }
-        if !self.assertions.is_empty() {
-            let never_held: Vec<_> = self.assertions.iter().filter(|(_, it)| it.schedules == 0).collect();
-            writeln!(f, "assertions that never held: {} of {}", never_held.len(), self.assertions.len())?;
-            for (message, it) in never_held {
-                writeln!(f, "  {} `{message}`", it.kind.name())?;
-            }
-        }
-        Ok(())
+        f.write_str(&self.limitations())
     }
 }
 
@@ -226,6 +234,15 @@ mod tests {
         assert_eq!(sum([0, 30, 60]), sum([60, 30, 0]));
         assert_eq!(sum([0, 30, 60]).messages.len(), MAX_TYPES);
         assert_eq!((sum([0, 30, 60]).messages["type035"].lost, sum([0, 30, 60]).events["restarts"]), (8, 6));
+    }
+
+    #[test]
+    fn only_what_was_not_reached_is_a_limitation() {
+        let held = AssertionTally { kind: AssertionKind::Sometimes, schedules: 1 };
+        let mut tally = Tally { assertions: [("elects".to_owned(), held)].into(), ..of_types(0..1) };
+        assert_eq!(tally.limitations(), "");
+        tally.refused_starts = 2;
+        assert_eq!(tally.limitations(), "schedules that ended at a refusal to start after a disk error: 2\n");
     }
 
     #[test]

@@ -288,7 +288,7 @@ impl SearchReport {
         let untested = if self.shard.is_some() { 0 } else { tally.calls.untested_count() };
         if untested > 0 && self.found.is_empty() {
             let message = format!(
-                "{} of the fault period had no schedule of {} own; see `not tested` in the list of calls",
+                "{} of the fault period had no schedule of {} own; `-v` lists the calls",
                 counted(untested, "call"),
                 if untested == 1 { "its" } else { "their" }
             );

@@ -29,7 +29,7 @@ pub fn merge_results(arguments: &MergeArguments) -> Result<Verdict, ToolError> {
             found.save(&arguments.out, &name)?;
         }
     }
-    print_report(&report, arguments.format)?;
+    print_report(&report, arguments.output)?;
     Ok(verdict_of(&report, arguments.warnings))
 }
 

@@ -36,7 +36,7 @@ pub fn explore_scope(scope: Scope, arguments: &ExploreArguments) -> Result<Verdi
         ScopeEnd::Holds | ScopeEnd::Incomplete(_) => None,
     };
     let checks = (outcome.verdict() == Verdict::Passed).then_some(&checks);
-    print(match arguments.format {
+    print(match arguments.output.format {
         ReportFormat::Human => {
             let finding = found.as_ref().map(|found| text_of_finding("", found, None));
             let load = counted(u64::from(scope.operations), "operation");
