@@ -56,25 +56,16 @@ impl Command for Crash {
         CommandInfo {
             name: "crash",
             summary: "Crash a server as in a power failure: unsynced writes are lost.",
-            details: "By default the crash is immediate. With `after N outputs`, the server crashes after N more \
-                      outputs. An output is one action of the server, such as sending a message, setting a timer, \
-                      appending to a file or syncing the disk. A step is the handling of one event, such as a message \
-                      or an expired timer. If the Nth output occurs partway through a step, the remaining outputs of \
-                      that step are discarded. With `after 0 outputs`, the server crashes in its next step, before any \
-                      output takes effect. With `when sends TYPE to B`, the server crashes right after it next sends a \
-                      message of type TYPE to node B. With `when sends TYPE to B before`, the server crashes just \
-                      before it sends that message. B is one node; with `to *`, or without `to B`, any \
-                      recipient counts. The server may be repeated: `crash leader when leader sends append`. A crash with `after` or `when` is \
-                      called a scheduled crash. If you schedule a crash for a dead server, the crash happens only \
-                      after the server has restarted. `off` cancels a scheduled crash. The run has a gap if a \
-                      scheduled crash never happens. See `master help manual faults` for how outputs are counted. A program \
-                      under the supervisor has no outputs, but makes disk calls, such as writes, syncs and renames in its \
-                      data directory. With `after N calls`, it makes N more calls, and crashes before the next one. With \
-                      `at call N`, it crashes before the Nth call since its first start, even if that call comes while \
-                      an earlier command is running. Commands may then fail until the script reaches this one. With \
-                      `at call N torn`, the seed chooses which unsynced changes survive. In place of `torn`, `keep-none` \
-                      loses all of them, `keep-all` keeps all of them, and `keep-names` keeps new names, renames, \
-                      removals and truncations without the written data. See `master help manual disks`.",
+            details: "By default the crash is immediate. `after` and `when` schedule it for later, also across a \
+                      restart, and `off` cancels that. The run has a gap if a scheduled crash never happens.\n\n\
+                      `when sends TYPE to B` crashes the server right after it sends such a message, or with \
+                      `before`, just before. Without `to B`, or with `to *`, any recipient counts. The server may \
+                      be repeated: `crash leader when leader sends append`.\n\n\
+                      `after N outputs` is for built-in and node-protocol servers. An output is one action, such as \
+                      sending a message or syncing the disk. See `master help manual faults`.\n\n\
+                      `after N calls` and `at call N` are for programs under the supervisor. They count disk calls, \
+                      such as writes, syncs and renames: from now on, or from the server's first start. The word \
+                      after `at call N` says which unsynced changes survive. See `master help manual disks`.",
             example: "crash s1 after 3 outputs",
             scripts: &[
                 "process/a-kill-keeps-and-a-crash-keeps-what-was-synced",

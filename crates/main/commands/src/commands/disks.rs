@@ -72,24 +72,24 @@ impl Command for Disk {
         CommandInfo {
             name: "disk",
             summary: "Inject a fault into a server's disk, clear its disk faults, or sync it.",
-            details: "`lie`: syncs report success but save nothing, so the data is lost at the next crash. `torn`: at \
-                      the next crash, only half of the last unsynced append stays on the disk. `flip`: flip one bit of \
-                      the byte at OFFSET in the file named `log` on the server's disk. `full`: appends fail, and the \
-                      server exits. `slow`: each sync takes TIME, and anything that the server sends after a sync \
-                      waits until that sync completes. `wipe`: erase the disk of a dead server. Under a consensus \
-                      protocol, a wiped server restarts as a learner: it copies committed log entries, but it never \
-                      again votes, counts toward a quorum or becomes leader. `heal`: clear the `lie`, `torn`, `full`, \
-                      `slow` and `fail` faults. A `torn` fault applies only to the next crash. The others persist across \
-                      restarts until they are cleared. See `master help manual faults`. For a program under the \
-                      supervisor, the faults act on the syscalls in its data directory. `torn` then lets the seed choose \
-                      what survives, `full` stores what fits into the pages that a file has and then returns ENOSPC, \
-                      and `slow` blocks only the thread that syncs. Three faults are only for such programs. `fail`: \
-                      writes, syncs or reads return EIO. `slow` with `calls=reads` or `calls=writes`: each such call \
-                      takes TIME. `truncate`: a file of a dead server keeps only LENGTH bytes. `in` selects the file for \
-                      `flip` or `truncate`, or the files for `fail`, by a path in the data directory that may contain \
-                      `*`. `sync` is no fault, and \
-                      only for such programs: it makes all that they have written durable, such as an installation. See \
-                      `master help manual disks`. `slow` affects timeouts as `delay` does, which explains `lookahead`.",
+            details: "For the effects on built-in and node-protocol servers, see `master help manual faults`. For \
+                      those on programs under the supervisor, see `master help manual disks`. Only the latter support \
+                      `truncate`, `fail`, `sync`, `calls=` and `in`, which selects files by a path in the data \
+                      directory.\n\n\
+                      Timeouts allow for a `slow` disk from the start of the script. With `lookahead=off`, only later \
+                      commands, and nodes that start later, allow for it.",
+            glossary: vec![
+                ("lie", "syncs report success, but save nothing"),
+                ("torn", "the next crash keeps a part of the unsynced data"),
+                ("flip", "flip one bit of the byte at OFFSET"),
+                ("truncate", "a file of a dead server keeps only LENGTH bytes"),
+                ("full", "the disk has no space"),
+                ("slow", "each sync takes TIME, or each call that `calls=` names"),
+                ("fail", "writes, syncs or reads return EIO"),
+                ("wipe", "erase the disk of a dead server"),
+                ("heal", "clear the faults, which otherwise outlast a restart"),
+                ("sync", "make all that was written durable, such as an installation"),
+            ],
             example: "disk s1 slow 50ms",
             scripts: &[
                 "disk/a-lie-loses-what-was-acknowledged",
