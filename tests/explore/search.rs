@@ -144,9 +144,9 @@ fn planted_bugs_are_found() {
 
 /// A known limit of the search is no failure, but users must be told of it.
 #[test]
-fn the_manual_lists_the_bugs_that_the_search_misses() {
-    let page = read_page("docs/bugs/exploring.md");
-    let (_, list) = page.split_once("The search misses").expect("the manual has the list");
+fn the_benchmark_lists_the_bugs_that_the_search_misses() {
+    let page = read_page("benches/search/README.md");
+    let (_, list) = page.split_once("The search misses").expect("the page has the list");
     let list = list.split("\n\n").next().expect("a paragraph");
     let listed: Vec<_> = BUGS.iter().map(|bug| bug.name).filter(|name| list.contains(&format!("`{name}`"))).collect();
     assert_eq!(listed, MISSED);

@@ -23,6 +23,7 @@ fn links_lead_to_files_and_headings_that_exist() {
         "CONTRIBUTING.md",
         "docs/README.md",
         "examples/bugs/README.md",
+        "examples/clusters/README.md",
         "tests/README.md",
         ".ci/README.md",
         "crates/unmodified/supervisor/DESIGN.md",
