@@ -5,6 +5,7 @@ mod determinism;
 mod explanations;
 mod failed_expectations;
 mod faults;
+mod first_failure;
 mod model;
 mod node_selection;
 pub mod recordings;

@@ -32,7 +32,7 @@ const PROGRAM: [&str; 2] = ["run \"sleep 9\" network=ip", "cluster servers=2 cli
 const LINES_FOR_BUILT_IN: [&str; 11] = [
     "put c1 k @",
     "put c1 @ \"a @\"",
-    "put c1 k \"@\" quoted",
+    "put c1 k \"@\"",
     "put(c1, k, @)",
     "c1: put '@' @",
     "c1: put k [1, '@', {'a': \"@\"}]",

@@ -43,17 +43,24 @@ fn each_form_has_its_canonical_line() {
     for (typed, line) in [
         (r#"- put: [c1, k, "hello world"]"#, r#"put c1 k "hello world""#),
         (r#"- put: c1 k "a  b""#, r#"put c1 k "a  b""#),
-        (r##"- put: {client: c1, key: k, value: "#fff"}"##, r##"put c1 k "#fff" quoted"##),
-        (r#"- put: "c1 k #fff""#, r##"put c1 k "#fff" quoted"##),
+        (r##"- put: {client: c1, key: k, value: "#fff"}"##, r##"put c1 k "#fff""##),
+        (r#"- put: "c1 k #fff""#, r##"put c1 k "#fff""##),
         (r#"- put: 'c1 k "a #b"'"#, r#"put c1 k "a \u0023b""#),
-        ("- put:\n  - c1\n  - k\n  - |\n    a\n    b", r#"put c1 k "a\nb\n" quoted"#),
+        ("- put:\n  - c1\n  - k\n  - |\n    a\n    b", r#"put c1 k "a\nb\n""#),
         (r#"- cas: [c1, "a b", "", '"']"#, r#"cas c1 "a b" "" "\"""#),
-        (r#"- fails: {get: [c1, "//"]}"#, r#"! get c1 "//" quoted"#),
+        (r#"- fails: {get: [c1, "//"]}"#, r#"! get c1 "//""#),
         (r#"- expect: get c1 k == "a b""#, r#"expect get c1 k == "a b""#),
-        (r#"- expect: "not get c1 k == #fff""#, r##"expect not get c1 k == "#fff" quoted"##),
-        (r#"- expect: [get, c1, k, ==, "", within, 1s, a b]"#, r#"expect get c1 k == "" quoted within 1s "a b""#),
+        (r#"- expect: "not get c1 k == #fff""#, r##"expect not get c1 k == "#fff""##),
+        (r#"- expect: [get, c1, k, ==, "", within, 1s, a b]"#, r#"expect get c1 k == "" within 1s "a b""#),
         (r#"- expect: {that: [get, c1, a b, ==, v]}"#, r#"expect get c1 "a b" == v"#),
         (r#"put(c1, k, "a, b")"#, r#"put c1 k "a, b""#),
+        (r#"put c1 k "red""#, "put c1 k red"),
+        (r#"expect get c1 "k" == "red" "a message""#, r#"expect get c1 k == red "a message""#),
+        (r#"- put: [c1, k, '"red"']"#, r#"put c1 k "\"red\"""#),
+        (r##"- put: [4, k, "#fff"]"##, r##"put 4 k "#fff" quoted"##),
+        ("delay s1 s2 5ms jitter=1ms dist=normal", "delay s1 s2 5ms jitter 1ms dist normal"),
+        ("expect stores equal within=5s", "expect stores equal within 5s"),
+        ("restart(s1, within=5s)", "restart s1 within 5s"),
         ("partition s1,s2 | s3", "partition s1 s2 | s3"),
         ("partition s1, s2|s3 ,c1", "partition s1 s2 | s3 c1"),
         ("partition leader|followers", "partition leader | followers"),
@@ -76,12 +83,12 @@ fn each_form_has_its_canonical_line() {
 }
 
 #[test]
-fn quotes_stay_in_the_keys_and_values_of_a_line_that_is_valid_with_them() {
+fn quotes_stay_in_the_keys_and_values_of_a_course_line_that_is_valid_with_them() {
     for (typed, data) in [
-        (r#"put c1 "a b""#, [r#""a"#, r#"b""#]),
-        (r##"put c1 k "#fff""##, ["k", r##""#fff""##]),
-        (r#"put c1 "" quoted"#, [r#""""#, "quoted"]),
-        (r#"put c1 k "a #b""#, ["k", r#""a"#]),
+        (r#"put 4 "a b""#, [r#""a"#, r#"b""#]),
+        (r##"put 4 k "#fff""##, ["k", r##""#fff""##]),
+        (r#"put 4 "" quoted"#, [r#""""#, "quoted"]),
+        (r#"put 4 k "a #b""#, ["k", r#""a"#]),
     ] {
         assert_eq!(parsed(typed).unwrap().1[1..], data, "{typed}");
     }

@@ -303,7 +303,7 @@ fn a_get_does_not_pass_because_of_quotes() {
             ("expect not get c1 \"k\" == red", 5),
             ("expect get c1 'k' == ERR_KEY", 5),
             ("! get c1 \"k\"", 5),
-            ("expect not get c1 k == \"red\" quoted", 1),
+            ("expect not get c1 k == \"red\"", 1),
             ("expect not get c1 k == \"blue\"", 0),
             ("put c1 'k' \"red\"\nexpect get c1 'k' == \"red\"", 0),
         ],

@@ -22,6 +22,9 @@ use crate::support::waiting::holds_within;
 const BOUND: Duration =
     Duration::from_secs(if option_env!("SPLITBRAIN_TESTS_EMULATED").is_some() { 1_800 } else { 300 });
 
+/// The variable that makes `master` print every failure in full.
+pub const ALL_FAILURES: &str = "SPLITBRAIN_ALL_FAILURES";
+
 /// A run under way.
 pub struct Run {
     master: Child,
@@ -110,6 +113,8 @@ pub fn launcher_in(program: impl AsRef<Path>, folder: &Path) -> Command {
     }
     // Behind a pipe, `master` would take the width of the terminal in which the tests run.
     command.env("COLUMNS", "0");
+    // Many tests put several failures into one script, to save runs. Those of what users see first remove this.
+    command.env(ALL_FAILURES, "1");
     command.envs(common_variables());
     command
 }

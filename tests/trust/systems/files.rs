@@ -117,7 +117,7 @@ fn searches_grades_and_comparisons_take_the_same_file() {
 #[test]
 fn a_script_means_the_same_with_a_system_file_and_with_a_header() {
     let project = project();
-    project.write("s.txt", "cluster servers=1 clients=1\nput c1 a \"$$x\" quoted\nget c1 a\n");
+    project.write("s.txt", "cluster servers=1 clients=1\nput c1 a \"$$x\"\nget c1 a\n");
     for arguments in ["s.txt", "--system good.txt s.txt"] {
         assert_says(&master(&project, arguments), 0, "stdout:\na:$$x\n");
     }

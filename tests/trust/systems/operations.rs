@@ -46,9 +46,9 @@ fn a_write_whose_response_is_lost_is_not_repeated_elsewhere() {
 #[needs(ptrace)]
 #[test]
 fn values_stay_text() {
-    let lines = "put c1 a 007\nput c1 b \"x  '$(y)' {key}\" quoted\nget c1 a\nget c1 b";
+    let lines = "put c1 a 007\nput c1 b \"x  '$(y)' {key}\"\nget c1 a\nget c1 b";
     assert_says(&run_with("", lines), 0, "stdout:\na:007\nb:x  '$(y)' {key}\n");
-    assert_says(&run_with("", "put c1 a \"\" quoted"), 2, "a key or value is empty");
+    assert_says(&run_with("", "put c1 a \"\""), 2, "a key or value is empty");
 }
 
 #[needs(ptrace)]

@@ -21,8 +21,8 @@ use std::sync::mpsc::{self, Receiver, Sender};
 
 use splitbrain_commands::{
     Command, CommandProgress, CommandSummary, OutputForm, RequestCheck, RunOptions, Runner, Statement, TABLE,
-    Transcript, TranscriptExplanations, Verbosity, check_at_prompt, check_in_block, nearest_command, overview_at_prompt,
-    overview_of_topic, reference_at_prompt, reference_of, shows_warnings_twice,
+    Transcript, TranscriptExplanations, Verbosity, check_at_prompt, check_in_block, nearest_command,
+    overview_at_prompt, overview_of_topic, reference_at_prompt, reference_of, shows_warnings_twice,
 };
 use splitbrain_core::base::input_text::typed;
 use splitbrain_core::base::{SystemError, Verdict};

@@ -52,7 +52,9 @@ pub fn differing_blocks(chains: &[(Vec<NodeName>, Vec<ShownBlock>)]) -> Vec<Stri
                 format!("block {height} on {}: `{}` ({client}, request {request})", names(servers), quoted(operation))
             }
             // Heights count from 1.
-            Some(ShownBlock::Text(text)) => format!("block {} on {}: `{}`", index + 1, names(servers), quoted(text)),
+            Some(ShownBlock::Text(text)) => {
+                format!("block {} on {}: `{}`", index + 1, names(servers), Quoted::value(text))
+            }
             None => format!("no block {} on {}", index + 1, names(servers)),
         });
     }

@@ -10,7 +10,9 @@ use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Notation;
 
-use crate::arguments::shared::{ParameterOptions, TIME_HELP, WallLimits, WarningOptions, time_modes};
+use crate::arguments::shared::{
+    ParameterOptions, TIME_HELP, WallLimits, WarningOptions, is_always_verbose, time_modes,
+};
 
 #[derive(Args, Default)]
 pub struct RunArguments {
@@ -25,7 +27,8 @@ pub struct RunArguments {
     pub protocol: Option<String>,
     #[command(flatten)]
     pub parameters: ParameterOptions,
-    /// Print a transcript of the run, which lists every script command with its time, result and effects.
+    /// Print a transcript of the run, which lists every script command with its time, result and effects. Also
+    /// print every failure in full, and not only the first.
     #[arg(long, short = 'v')]
     pub transcript: bool,
     /// Print a hash of the run's trace (its event log) to standard error, so that you can check whether two runs were
@@ -51,9 +54,8 @@ pub struct RunArguments {
     /// Stop the script at its first failure, such as a failed `expect` command.
     #[arg(long)]
     pub fail_fast: bool,
-    /// Print every failure in full, as --transcript does. By default, only the first failure is explained, and the
-    /// others are counted.
-    #[arg(long)]
+    /// Print every failure in full (used by `master test --verbose`).
+    #[arg(long, hide = true, requires = "for_test")]
     pub all_failures: bool,
     /// Exit with code 5 if a client operation gets no response, even under a fault, unless the script expects that (as
     /// in `! put c1 x 1`, where `!` means "must fail").
@@ -91,7 +93,7 @@ impl RunArguments {
     /// Returns how much a script's run says on standard error. `master test` always needs a transcript.
     pub fn verbosity(&self) -> Verbosity {
         let is_for_test = self.for_test.is_some();
-        if self.all_failures || self.transcript && !is_for_test {
+        if self.all_failures || is_always_verbose() || self.transcript && !is_for_test {
             Verbosity::Full
         } else if is_for_test {
             Verbosity::Quiet

@@ -153,3 +153,8 @@ pub(super) fn time_modes() -> impl TypedValueParser<Value = TimeMode> {
 pub fn time_value(mode: TimeMode) -> Option<&'static str> {
     TIME_MODES.into_iter().find(|(_, known)| *known == mode && mode != TimeMode::Auto).map(|(name, _)| name)
 }
+
+/// Returns whether the environment asks for every failure in full, as a CI job may.
+pub(super) fn is_always_verbose() -> bool {
+    std::env::var_os("SPLITBRAIN_ALL_FAILURES").is_some_and(|value| value == "1")
+}

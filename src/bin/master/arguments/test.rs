@@ -11,7 +11,7 @@ use splitbrain_process::TimeMode;
 use splitbrain_protocols::Protocol;
 use splitbrain_script::Assignment;
 
-use crate::arguments::shared::{TIME_HELP, WallLimits, WarningOptions, first_and_last, time_modes};
+use crate::arguments::shared::{TIME_HELP, WallLimits, WarningOptions, first_and_last, is_always_verbose, time_modes};
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -56,7 +56,7 @@ pub struct TestArguments {
     /// Print every failure of a case in full, with its notes, the ends of the servers' logs, and the commands that
     /// debug it. Also name the checks that were skipped.
     #[arg(long, short)]
-    pub verbose: bool,
+    verbose: bool,
     /// Kind of golden file to create: `transcript` (every command and its result), `printed` (only what the script
     /// prints), `results` (the results of operations, without times or logs) or `expectations` (no output; only the
     /// script's own checks apply). Existing golden files keep their kind [default: `transcript`; `results` with --system
@@ -122,6 +122,12 @@ pub struct TestArguments {
     pub limits: WallLimits,
     #[command(flatten)]
     pub warnings: WarningOptions,
+}
+
+impl TestArguments {
+    pub fn is_verbose(&self) -> bool {
+        self.verbose || is_always_verbose()
+    }
 }
 
 #[derive(Clone, Copy, ValueEnum)]

@@ -43,7 +43,7 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         out: _,
         force: _,
         fail_fast,
-        all_failures,
+        all_failures: _,
         strict,
         snapshots,
         accept,
@@ -64,7 +64,6 @@ fn run_line(arguments: &RunArguments, with_out: impl FnOnce(ShellCommand) -> She
         .flag("--in-process", *in_process)
         .optional("--time", time_value(*time))
         .flag("--fail-fast", *fail_fast)
-        .flag("--all-failures", *all_failures)
         .flag("--strict", *strict)
         .flag("--deny-warnings", warnings.deny_warnings);
     let mut command = with_out(command);

@@ -92,7 +92,7 @@ fn suite(arguments: &TestArguments, mode: Mode, system: Option<SystemFile>) -> S
         repeat: arguments.repeat,
         seeds: arguments.seeds.map(|(first, last)| first..=last),
         fails_fast: arguments.fail_fast,
-        is_verbose: arguments.verbose,
+        is_verbose: arguments.is_verbose(),
         mode,
         is_reviewed: arguments.review,
         policy: VerdictPolicy { is_strict: arguments.strict, ..arguments.warnings.policy() },
@@ -120,7 +120,7 @@ fn standard_output(color: ColorChoice, format: Format) -> Sink {
 }
 
 fn reports(arguments: &TestArguments, out: Sink, width: usize) -> Result<Reporters, ToolError> {
-    let human = Box::new(HumanReporter::new(out.clone(), width).verbose(arguments.verbose));
+    let human = Box::new(HumanReporter::new(out.clone(), width).verbose(arguments.is_verbose()));
     let mut reports: Vec<Box<dyn Reporter>> = match arguments.format {
         Format::Human => vec![human],
         Format::Json => vec![Box::new(JsonReporter { out })],

@@ -25,7 +25,7 @@ const ROUND_TRIPS_PER_ELECTION: u64 = 3;
 
 /// What a script gets without having asked for it, because gossip is the default.
 const GOSSIP: &str =
-    "the servers run gossip, which repairs lost messages only at `stabilize`; `cluster` takes `protocol=raft` too";
+    "the store is gossip: eventually consistent, and repaired only by `stabilize`; for consensus, use `protocol=raft`";
 
 /// The journal of a run, and what the terminal has shown of it.
 #[derive(Default)]

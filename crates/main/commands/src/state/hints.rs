@@ -17,7 +17,7 @@ use splitbrain_orchestrator::{CrashLosses, SimulatedCluster};
 const MAX_EXCEPTIONS: usize = 3;
 /// The most failures for which hints are searched. Each search reads the logs of all servers.
 const MAX_SCANS: usize = 10;
-/// The most lines about what crashes have lost.
+/// The most different stories of what crashes have lost.
 const MAX_LOSS_HINTS: usize = 3;
 /// The most stalls that are described below a finding.
 const MAX_STALLS: usize = 5;
@@ -72,12 +72,12 @@ impl LossStory {
         }
     }
 
-    fn describe(&self) -> String {
-        let mut text = format!("the crash of {} lost {}", listed(&self.servers), self.text);
+    fn lines(&self) -> Vec<String> {
+        let mut lines = vec![format!("the crash of {} lost {}", listed(&self.servers), self.text)];
         if !self.similar.is_empty() {
-            text += &format!("; {} lost changes to the same files", listed(&self.similar));
+            lines.push(format!("the crash of {} lost changes to the same files", listed(&self.similar)));
         }
-        text
+        lines
     }
 }
 
@@ -154,7 +154,7 @@ impl Hints {
                 None => stories.push(story),
             }
         }
-        let mut hints: Vec<_> = stories.iter().take(MAX_LOSS_HINTS).map(LossStory::describe).collect();
+        let mut hints: Vec<_> = stories.iter().take(MAX_LOSS_HINTS).flat_map(LossStory::lines).collect();
         hints.extend(first_with_lost_setup.map(|server| {
             format!(
                 "{server} wrote some of that before it was first ready; if that is its installation, put \

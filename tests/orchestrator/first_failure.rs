@@ -1,0 +1,102 @@
+//! By default a run explains its first failure on one screen, and counts the others.
+
+use test_needs::needs;
+
+use crate::support::binary::{ALL_FAILURES, Run, golden};
+use crate::support::project::Project;
+
+const SCREEN_LINES: usize = 25;
+const SCREEN_COLUMNS: usize = 120;
+
+/// Returns all that `master` prints by default, which must fit on a screen.
+fn screen_of(project: &Project, arguments: &[&str]) -> String {
+    let printed = golden(&Run::begin(project.master(arguments).env_remove(ALL_FAILURES), "").end());
+    let rows: usize = printed.lines().map(|line| line.chars().count().div_ceil(SCREEN_COLUMNS).max(1)).sum();
+    assert!(rows <= SCREEN_LINES, "{rows} rows: {printed}");
+    printed
+}
+
+fn screen_of_script(script: &str) -> String {
+    screen_of(&Project::with_script(script), &["s.txt"])
+}
+
+const NO_QUORUM: &str = "cluster servers=3 clients=1 protocol=raft\nput c1 x 1\ncrash s2,s3\n\
+                         repeat 5\n  must put c1 x 2\nend\nexpect get c1 x == 2\n";
+
+#[test]
+fn later_failures_are_counted() {
+    insta::assert_snapshot!(screen_of_script(NO_QUORUM));
+}
+
+#[test]
+fn a_verbose_run_has_every_failure_and_more_commands() {
+    let project = Project::with_files(&[("scripts/s.txt", NO_QUORUM)]);
+    for arguments in [["-v", "scripts/s.txt"], ["test", "-v"]] {
+        let output = project.master(&arguments).env_remove(ALL_FAILURES).output().unwrap();
+        let printed = golden(&output);
+        assert!(printed.contains("scripts/s.txt:7: `expect get") && printed.contains("repeat: "), "{printed}");
+    }
+}
+
+#[test]
+fn a_failure_under_gossip_names_the_remedies() {
+    let script = "cluster servers=2 clients=2\ncut s1 s2\nput c1 x 1\nheal\nexpect get c2 x == 1 within 5s\n";
+    insta::assert_snapshot!(screen_of_script(script));
+}
+
+#[test]
+fn white_space_at_the_end_of_a_value_shows() {
+    let script = "cluster servers=1 clients=1 protocol=raft\nput c1 x \"1 \"\nexpect get c1 x == 1\n";
+    insta::assert_snapshot!(screen_of_script(script));
+}
+
+#[test]
+fn a_pass_has_no_notes_on_skipped_checks() {
+    let project = Project::with_script("cluster servers=1 clients=1\nput c1 x 1\nverify all\n");
+    assert!(screen_of(&project, &["s.txt"]).ends_with("stderr:\n"));
+}
+
+/// Loses its snapshot in a crash, and then dies with a long stack trace.
+const FORGETFUL_SERVER: &str = r#"if [ ! -e "$1/snapshot" ]; then
+  : > "$1/snapshot"; sync "$1/snapshot" "$1"; echo up; sleep 1; echo state >> "$1/snapshot"
+else
+  echo "java.io.IOException: empty snapshot"
+  for i in $(seq 30); do echo "    at frame$i(Store.java:$i)"; done
+  exit 1
+fi
+exec sleep infinity
+"#;
+
+fn project_with_crash(lines: &str) -> Project {
+    let start = "# master test: scenario\nrun \"sh server.sh {data}\" network=ip ready=up\ncluster servers=3\nwait 2s";
+    Project::with_files(&[("server.sh", FORGETFUL_SERVER), ("scripts/s.txt", &format!("{start}\n{lines}\n"))])
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_long_log_is_cut_but_not_its_error_or_the_cause() {
+    let project = project_with_crash("crash all\nrestart all\nexpect alive all");
+    let printed = screen_of(&project, &["scripts/s.txt"]);
+    for part in ["IOException: empty snapshot", "to snapshot", "s2, s3 failed in the same way"] {
+        assert!(printed.contains(part), "{part}: {printed}");
+    }
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_crash_explains_nothing_while_its_server_stays_down() {
+    let project = project_with_crash("crash s2\nexpect exec s1 \"echo busy\" == idle");
+    let printed = screen_of(&project, &["scripts/s.txt"]);
+    assert!(printed.starts_with("exit code: 1") && !printed.contains("fsync"), "{printed}");
+}
+
+#[needs(ptrace)]
+#[test]
+fn servers_whose_logs_end_alike_share_a_line() {
+    let server = "echo up; for i in 1 2 3; do echo \"$1 has no leader in term $i\"; done; exec sleep infinity\n";
+    let script = "run \"sh server.sh {name}\" network=ip ready=up\ncluster servers=3\nwait 1s\nexpect not alive s1\n";
+    let project = Project::with_files(&[("server.sh", server), ("scripts/s.txt", script)]);
+    let printed = golden(&project.master(&["test"]).env_remove(ALL_FAILURES).output().unwrap());
+    assert_eq!(printed.matches("has no leader").count(), 1, "{printed}");
+    assert!(printed.contains("the end of the log of s1 (those of s2, s3 end alike)"), "{printed}");
+}
