@@ -7,6 +7,7 @@ use std::ops::{Deref, DerefMut};
 
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::Completion;
 use splitbrain_orchestrator::RunError;
 
@@ -83,11 +84,16 @@ impl<'t, K: Timekeeper> SystemClient<'t, K> {
 
 impl<K: Timekeeper> SystemClient<'_, K> {
     /// Starts an operation, or queues it behind earlier operations of its client.
-    pub fn submit(&mut self, client: NodeName, operation: Operation) -> Result<OperationTicket, RunError> {
+    pub fn submit(
+        &mut self,
+        client: NodeName,
+        operation: Operation,
+        purpose: Purpose,
+    ) -> Result<OperationTicket, RunError> {
         let operation = if self.cluster.capabilities(client).network { with_texts(&operation) } else { operation };
         self.timekeeper.note_submission(client, &operation);
         let System { operations, cluster, settings, .. } = &mut **self;
-        let ticket = operations.submit(cluster, client, operation, settings.operation_limit())?;
+        let ticket = operations.submit(cluster, client, operation, purpose, settings.operation_limit())?;
         self.continue_sessions()?;
         Ok(ticket)
     }
@@ -224,7 +230,8 @@ mod tests {
 
         let mut client = SystemClient::new(&mut owner);
         let [key, missing, value] = ["a", "b", "1"].map(Value::text);
-        let ticket = client.submit(writer, Operation::Put { key: key.clone(), value: value.clone() })?;
+        let ticket =
+            client.submit(writer, Operation::Put { key: key.clone(), value: value.clone() }, Purpose::Script)?;
         assert!(matches!(client.await_answer(ticket)?, Completion::Ok(_)));
         assert!(client.let_servers_agree(Span::seconds(5))?.difference.is_none());
         assert_eq!(client.read_store(servers[1])?.shown(), Ok(vec![(key.clone(), value.clone())]));

@@ -127,7 +127,7 @@ impl System {
         self.has_built_in_servers() || views.iter().any(|view| self.dumps.is_proven(*view))
     }
 
-    fn has_built_in_servers(&self) -> bool {
+    pub(crate) fn has_built_in_servers(&self) -> bool {
         matches!(self.settings.server_program, ServerProgram::Protocol(_)) && !self.settings.has_own_machine()
     }
 

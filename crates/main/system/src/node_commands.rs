@@ -7,7 +7,7 @@ use std::io;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time};
 use splitbrain_core::finding::{Code, Finding};
-use splitbrain_core::trace::{Event, NodeEvent};
+use splitbrain_core::trace::{Annotation, Event, NodeEvent, Purpose};
 use splitbrain_core::wire::supervisor::{NOT_STARTED, SupervisorOrder};
 use splitbrain_logs::{has_cached_go_test, has_startup_error, has_validity_error};
 
@@ -94,8 +94,10 @@ pub fn cached_test_gap(output: &str) -> Option<Finding> {
 pub struct CommandSpec<'a> {
     /// The program and its arguments, in which placeholders such as `{name}` stand for properties of the node.
     pub words: &'a [String],
-    /// What the command is for.
+    /// How the command is run.
     pub kind: CommandKind,
+    /// Why it is run.
+    pub purpose: Purpose,
     /// How long it may take.
     pub limit: Span,
 }
@@ -139,7 +141,7 @@ impl NodeCommands {
         cluster: &mut SimulatedCluster,
         node: NodeName,
         subject: NodeName,
-        CommandSpec { words, kind, limit }: CommandSpec<'_>,
+        CommandSpec { words, kind, purpose, limit }: CommandSpec<'_>,
     ) -> Result<Option<CommandTicket>, RunError> {
         // Placeholders stay in the record, because `{data}` is another directory in each run.
         let text = words.join(" ");
@@ -148,6 +150,7 @@ impl NodeCommands {
             words.iter().map(|word| cluster.fill_in(&word.replace(ROUND_PLACEHOLDER, &round), subject)).collect();
         let number = self.started + 1;
         if cluster.capabilities(node).network {
+            cluster.annotate(&Annotation::Purpose(purpose));
             cluster.record(Event::Node(node, NodeEvent::CommandStarted { number, text: &text }))?;
         }
         let Some(command) = cluster.start_command(node, &words, kind)? else { return Ok(None) };

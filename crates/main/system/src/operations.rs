@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use splitbrain_core::base::{NodeName, Span};
 use splitbrain_core::store::Operation;
+use splitbrain_core::trace::{Annotation, Purpose};
 use splitbrain_core::wire::Completion;
 use splitbrain_orchestrator::{OperationId, RunError, SimulatedCluster};
 
@@ -36,7 +37,7 @@ pub struct PendingOperations {
 struct ClientQueue {
     current_ticket: OperationTicket,
     current_id: OperationId,
-    waiting: VecDeque<(OperationTicket, Operation)>,
+    waiting: VecDeque<(OperationTicket, Operation, Purpose)>,
 }
 
 impl PendingOperations {
@@ -47,13 +48,15 @@ impl PendingOperations {
         cluster: &mut SimulatedCluster,
         client: NodeName,
         operation: Operation,
+        purpose: Purpose,
         limit: Span,
     ) -> Result<OperationTicket, RunError> {
         self.submitted += 1;
         let ticket = OperationTicket { number: self.submitted, client };
         match self.clients.get_mut(&client) {
-            Some(queue) => queue.waiting.push_back((ticket, operation)),
+            Some(queue) => queue.waiting.push_back((ticket, operation, purpose)),
             None => {
+                cluster.annotate(&Annotation::Purpose(purpose));
                 let current_id = cluster.invoke(client, operation, limit)?;
                 let queue = ClientQueue { current_ticket: ticket, current_id, waiting: VecDeque::new() };
                 self.clients.insert(client, queue);
@@ -74,10 +77,11 @@ impl PendingOperations {
             // An operation can end in the same step in which it starts, and so can the next one.
             while let Some(completion) = cluster.take_completion(queue.current_id)? {
                 self.completed.insert(queue.current_ticket, completion);
-                let Some((ticket, operation)) = queue.waiting.pop_front() else {
+                let Some((ticket, operation, purpose)) = queue.waiting.pop_front() else {
                     idle.push(client);
                     break;
                 };
+                cluster.annotate(&Annotation::Purpose(purpose));
                 queue.current_id = cluster.invoke(client, operation, limit)?;
                 queue.current_ticket = ticket;
             }
@@ -112,7 +116,7 @@ impl PendingOperations {
     pub fn last_of_first_client(&self) -> Option<OperationTicket> {
         let queue = self.clients.values().next()?;
         match queue.waiting.back() {
-            Some((ticket, _)) => Some(*ticket),
+            Some((ticket, ..)) => Some(*ticket),
             None => Some(queue.current_ticket),
         }
     }

@@ -305,8 +305,9 @@ impl System {
     fn close_session(&mut self, session: &Session, completion: Completion) -> Result<(), RunError> {
         let client = session.client();
         let asked = session.attempt.as_ref().map(|attempt| attempt.node);
+        let is_server_assumed = !asked.is_some_and(|node| node.is_server());
         if session.directed_at.is_some() {
-            return self.cluster.end_operation(session.id, completion, session.directed_at);
+            return self.cluster.end_operation(session.id, completion, session.directed_at, is_server_assumed);
         }
         // A client program chooses its server itself. That is usually the one that the script has joined it to.
         let joined = self.client_links.last_servers.get(&client).copied();
@@ -325,7 +326,7 @@ impl System {
             }
             Completion::Error(_) | Completion::Ok(_) => _ = self.sessions.timeouts.remove(&client),
         }
-        self.cluster.end_operation(session.id, completion, server)
+        self.cluster.end_operation(session.id, completion, server, is_server_assumed)
     }
 
     fn describe_timeout(&self, session: &Session) -> String {

@@ -4,6 +4,7 @@
 //! time passes. Both return each server's own state, whether or not it reaches the others. A state that could not be
 //! read is never returned as an empty one.
 
+mod annotations;
 mod dump_ends;
 mod replies;
 mod sampling;
@@ -29,6 +30,7 @@ impl<K: Timekeeper> SystemClient<'_, K> {
     pub fn read_stores(&mut self, servers: &[NodeName]) -> Result<States<Vec<(Value, Value)>>, RunError> {
         let stores = self.read(servers, SystemPart::Store, SimulatedCluster::inspect_store, Reply::into_store)?;
         self.note_dumps(DumpKind::Store, &stores, |(key, value)| format!("{key} {value}"));
+        self.annotate_stores(&stores);
         Ok(stores)
     }
 
@@ -42,6 +44,7 @@ impl<K: Timekeeper> SystemClient<'_, K> {
     pub fn read_chains(&mut self, servers: &[NodeName]) -> Result<States<Vec<ShownBlock>>, RunError> {
         let chains = self.read(servers, SystemPart::Chain, SimulatedCluster::inspect_chain, Reply::into_chain)?;
         self.note_dumps(DumpKind::Chain, &chains, ShownBlock::to_string);
+        self.annotate_chains(&chains);
         Ok(chains)
     }
 

@@ -16,6 +16,7 @@ use splitbrain_core::base::{NodeName, Span, counted, user_json};
 use splitbrain_core::gateway::Access;
 use splitbrain_core::store::Operation;
 use splitbrain_core::trace::Death;
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_orchestrator::{PartSource, RunError, SystemPart};
@@ -200,7 +201,7 @@ impl Trial<'_> {
     }
 
     fn perform_by(&mut self, client: NodeName, operation: &Operation) -> Result<Completion, RunError> {
-        let ticket = submit(self.experiment, client, operation.clone())?;
+        let ticket = submit(self.experiment, client, operation.clone(), Purpose::Script)?;
         let completion = self.experiment.client().await_answer(ticket)?;
         settle(self.experiment)?;
         Ok(completion)

@@ -1,6 +1,7 @@
 //! Commands for concurrency: `async`, `await`, `par`, `end` and `when`.
 
 use splitbrain_core::store::Operation;
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::trace::ScriptEvent;
 use splitbrain_core::wire::Completion;
 use splitbrain_core::wording::RunWarning;
@@ -57,7 +58,7 @@ impl Command for Async {
             return Ok(());
         }
         let command = operation_command(experiment, nested);
-        let ticket = submit(experiment, command.client, command.operation.clone())?;
+        let ticket = submit(experiment, command.client, command.operation.clone(), Purpose::Script)?;
         experiment.operations_mut().named.insert(self.name.clone(), NamedOperation::Pending(ticket, command));
         Ok(())
     }

@@ -3,6 +3,7 @@
 use std::{io, slice};
 
 use splitbrain_core::base::{Span, SystemError};
+use splitbrain_core::trace::Purpose;
 use splitbrain_script::{CommandInfo, CommandLine, Diagnostic, Duration, Phase, SingleNode, SourceSpan, arguments};
 use splitbrain_system::{CommandSpec, Settings, StartedCommands};
 
@@ -70,7 +71,7 @@ impl Drive {
     pub fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
         check_virtual_time(experiment)?;
         let limit = self.time.unwrap_or(DEFAULT_LIMIT);
-        let spec = CommandSpec { words: &self.command, kind: CommandKind::Driver, limit };
+        let spec = CommandSpec { words: &self.command, kind: CommandKind::Driver, purpose: Purpose::Script, limit };
         start_at_each(experiment, statement, slice::from_ref(&self.node), spec)
     }
 }

@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::{NodeName, limits};
 use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_system::{CommandEnd, CommandSpec, EndedCommand, Inspected, StartedCommands};
 
@@ -21,7 +22,7 @@ pub fn dump_all(
     servers: &[NodeName],
     words: &[String],
 ) -> Result<Vec<(NodeName, Dump)>, RunError> {
-    let spec = CommandSpec { words, kind: CommandKind::Query, limit: limits::COMMAND };
+    let spec = CommandSpec { words, kind: CommandKind::Query, purpose: Purpose::Script, limit: limits::COMMAND };
     let mut dumps = Vec::new();
     let mut tickets = Vec::new();
     for &server in servers {

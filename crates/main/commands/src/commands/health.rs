@@ -1,6 +1,7 @@
 //! `healthcheck`: the script's own check that its servers serve.
 
 use splitbrain_core::base::Span;
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::last_output;
 use splitbrain_orchestrator::{CommandKind, RunError};
@@ -107,7 +108,12 @@ fn await_health(experiment: &mut Experiment, check: &HealthCheck) -> Result<Chec
     let begin = experiment.cluster().now();
 
     loop {
-        let spec = CommandSpec { words: &check.words, kind: CommandKind::Plain, limit: ATTEMPT_LIMIT.min(check.limit) };
+        let spec = CommandSpec {
+            words: &check.words,
+            kind: CommandKind::Plain,
+            purpose: Purpose::Probe,
+            limit: ATTEMPT_LIMIT.min(check.limit),
+        };
         let Some(ended) = run_at(experiment, check.node, spec)? else {
             return Ok(CheckOutcome::no_evidence("the health check could not run; run it on a client"));
         };

@@ -1,6 +1,7 @@
 //! `role`, and how the master finds the leader among servers that do not report their role.
 
 use splitbrain_core::base::{NodeName, limits};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::ServerRole;
 use splitbrain_orchestrator::{CommandKind, RequestKinds, RunError, SystemPart};
 use splitbrain_protocols::Consistency;
@@ -111,7 +112,7 @@ fn run_at_each(experiment: &mut Experiment, servers: &[NodeName], command: &[Str
         if kind == CommandKind::HttpRequest {
             experiment.system().require_supervisor(server, "send an HTTP request to")?;
         }
-        let spec = CommandSpec { words: command, kind, limit: limits::COMMAND };
+        let spec = CommandSpec { words: command, kind, purpose: Purpose::Probe, limit: limits::COMMAND };
         let ended = run_at(experiment, server, spec)?;
         if ended.as_ref().is_some_and(EndedCommand::was_not_found) {
             experiment.report(not_found(&command.join(" ")))?;

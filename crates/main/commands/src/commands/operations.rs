@@ -3,6 +3,7 @@
 use splitbrain_core::base::{NodeKind, NodeName};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::{Completion, ErrorBody, ErrorCode, printed};
 use splitbrain_core::wording::RunWarning;
@@ -135,7 +136,7 @@ impl Command for CompareAndSwap {
 /// started.
 fn run_operation(experiment: &mut Experiment, statement: &Statement) -> Result<(), RunError> {
     let command = operation_command(experiment, statement);
-    let ticket = submit(experiment, command.client, command.operation.clone())?;
+    let ticket = submit(experiment, command.client, command.operation.clone(), Purpose::Script)?;
     if let Some(buffer) = experiment.output_buffer() {
         buffer.push(BufferedOutput::Answer(ticket, command));
         return Ok(());
@@ -163,6 +164,7 @@ pub fn submit(
     experiment: &mut Experiment,
     client: NodeName,
     operation: Operation,
+    purpose: Purpose,
 ) -> Result<OperationTicket, RunError> {
     experiment.note_tested_workload("lin-kv");
     if experiment.expects_failure()
@@ -174,7 +176,7 @@ pub fn submit(
         );
         experiment.report(Finding::new(Code::MisquotedWord, message))?;
     }
-    experiment.client().submit(client, operation)
+    experiment.client().submit(client, operation, purpose)
 }
 
 /// Returns the key or value that an operation looks for, if the script has written that only without its punctuation.

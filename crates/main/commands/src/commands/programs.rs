@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, Span, limits};
 use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::trace::Purpose;
 use splitbrain_system::{CommandEnd, CommandSpec, CommandTicket, EndedCommand, StartedCommands, quoted};
 
 use splitbrain_core::wording::{CommandFailure, RunWarning};
@@ -75,7 +76,7 @@ impl Exec {
     /// Starts the command at all nodes, at one instant.
     pub fn start(&self, experiment: &mut Experiment, statement: &Statement) -> Result<StartedCommands, RunError> {
         let limit = self.time.unwrap_or(limits::COMMAND);
-        let spec = CommandSpec { words: &self.command, kind: CommandKind::Plain, limit };
+        let spec = CommandSpec { words: &self.command, kind: CommandKind::Plain, purpose: Purpose::Script, limit };
         start_at_each(experiment, statement, &self.nodes, spec)
     }
 }

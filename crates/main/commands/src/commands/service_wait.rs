@@ -8,6 +8,7 @@
 use std::slice;
 
 use splitbrain_core::base::{NodeName, Span, Time};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::Completion;
 use splitbrain_orchestrator::{PartSource, RunError, SystemPart};
 use splitbrain_protocols::Consistency;
@@ -77,7 +78,7 @@ fn is_served(experiment: &mut Experiment, servers: &[NodeName]) -> Result<bool, 
         }
     }
     let write = next_probe(experiment, client);
-    let ticket = submit(experiment, client, write)?;
+    let ticket = submit(experiment, client, write, Purpose::Probe)?;
     let completion = experiment.client().await_answer(ticket)?;
     settle(experiment)?;
     Ok(matches!(completion, Completion::Ok(_)))

@@ -1,6 +1,7 @@
 //! Runs the `setup` command of a system, which forms its cluster once.
 
 use splitbrain_core::base::{NodeName, Span};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_logs::last_output;
 use splitbrain_orchestrator::{CommandKind, RunError};
@@ -21,7 +22,8 @@ pub fn form_cluster(experiment: &mut Experiment, servers: &[NodeName], limit: Op
     let Some(words) = experiment.cluster().spec_of(first).and_then(|spec| spec.setup.clone()) else { return Ok(()) };
     let limit = limit.unwrap_or(DEFAULT_LIMIT);
     let deadline = experiment.cluster().now() + limit;
-    let spec = CommandSpec { words: &words, kind: CommandKind::Plain.or_request_in(&words), limit };
+    let spec =
+        CommandSpec { words: &words, kind: CommandKind::Plain.or_request_in(&words), purpose: Purpose::Script, limit };
     let mut pauses = PollPauses::default();
     loop {
         let Some(ended) = run_at(experiment, first, spec)? else { return Ok(()) };

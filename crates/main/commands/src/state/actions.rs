@@ -17,6 +17,7 @@ use std::rc::Rc;
 use nix::sys::signal::Signal;
 use splitbrain_core::base::placeholders::fill_in_places;
 use splitbrain_core::base::{NodeName, Span, Time, limits};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_logs::last_output;
 use splitbrain_orchestrator::{CommandKind, NodeSpec, ProgramEnd, RunError, START_TIME, ServerProgram};
@@ -248,7 +249,11 @@ impl Experiment {
         }
         let limit = action.definition.limit.unwrap_or_else(|| self.settings().operation_limit());
         let subject = action.target.server().unwrap_or(server);
-        let ticket = self.system.start_command_about(server, subject, CommandSpec { words: &words, kind, limit })?;
+        let ticket = self.system.start_command_about(
+            server,
+            subject,
+            CommandSpec { words: &words, kind, purpose: Purpose::Script, limit },
+        )?;
         Ok(Some(Wait::Command(server, ticket.expect("the server has a network"))))
     }
 

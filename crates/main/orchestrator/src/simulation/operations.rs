@@ -169,6 +169,7 @@ impl SimulatedCluster {
     }
 
     /// Ends such an operation. At most one of its requests may have had an effect, and that went to `server`.
+    /// `is_server_assumed` is as in [`Requests`].
     ///
     /// # Errors
     /// If an observer fails.
@@ -177,9 +178,10 @@ impl SimulatedCluster {
         id: OperationId,
         completion: Completion,
         server: Option<NodeName>,
+        is_server_assumed: bool,
     ) -> Result<(), RunError> {
         if let Some(open) = self.operations.open.get_mut(&(id.client, id.msg_id)) {
-            open.requests = Requests { count: 1, server };
+            open.requests = Requests { count: 1, server, is_server_assumed };
         }
         self.complete(id.client, completion).map(|_| ())
     }

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::{Date, Incarnation, NamedServices, NodeMap, NodeName, Span, SystemError, Time};
 use splitbrain_core::finding::Finding;
-use splitbrain_core::trace::{Connections, Event, Interest, Leader, MessageCounts, Observer, PrefixDigest, Trace};
+use splitbrain_core::trace::{
+    Annotation, Connections, Event, Interest, Leader, MessageCounts, Observer, PrefixDigest, Trace,
+};
 use splitbrain_core::wire::{Digest, ServerRole};
 use splitbrain_core::wording::CommandFailure;
 use splitbrain_protocols::node::StepOutput;
@@ -248,6 +250,17 @@ impl SimulatedCluster {
             self.proxy.registry.collect_changes();
         }
         self.trace.add_for_attempt(observer);
+    }
+
+    /// Returns whether an observer may save annotations. If none does, they need not be made.
+    #[must_use]
+    pub fn wants_annotations(&self) -> bool {
+        self.trace.wants(Interest::Lines)
+    }
+
+    /// Adds a fact to the next event.
+    pub fn annotate(&mut self, annotation: &Annotation) {
+        self.trace.annotate(annotation);
     }
 
     /// Passes an event to all observers of the run.

@@ -9,6 +9,7 @@ use std::fmt;
 use serde_json::json;
 use splitbrain_core::base::{NodeKind, NodeName, Time, user_json};
 use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::{Annotation, Purpose};
 use splitbrain_core::wire::{Completion, ErrorCode, Request, Response};
 use splitbrain_orchestrator::{RunError, SystemPart};
 
@@ -141,13 +142,14 @@ impl<K: Timekeeper> Readers<K> for KeyReaders<'_> {
             Some((_, requests)) => {
                 *requests += 1;
                 let msg_id = *requests;
+                system.cluster.annotate(&Annotation::Purpose(Purpose::Probe));
                 system.cluster.call(client, server, &json!(Request::new(get, 0, msg_id)), None)?;
                 let deadline = system.cluster.now() + system.settings.operation_limit();
                 SentRequest::OfCaller { msg_id, deadline }
             }
             None => {
                 system.sessions.direct_next_operation(client, server);
-                let ticket = SystemClient::new(timekeeper).submit(client, get)?;
+                let ticket = SystemClient::new(timekeeper).submit(client, get, Purpose::Probe)?;
                 timekeeper.system_mut().collect_answers()?;
                 SentRequest::OfClient(ticket)
             }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use splitbrain_core::base::{Incarnation, NodeName, Span, Time, limits, user_json};
 use splitbrain_core::gateway::Access;
+use splitbrain_core::trace::{Annotation, Purpose};
 use splitbrain_core::wire::ErrorCode;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_core::wire::supervisor::StatePart;
@@ -123,7 +124,12 @@ impl System {
             Some(PartSource::Command(words)) => {
                 let words = words.to_vec();
                 let limit = self.settings.operation_limit();
-                let spec = CommandSpec { words: &words, kind: CommandKind::Query.or_request_in(&words), limit };
+                let spec = CommandSpec {
+                    words: &words,
+                    kind: CommandKind::Query.or_request_in(&words),
+                    purpose: Purpose::Probe,
+                    limit,
+                };
                 let ticket = self.start_command(server, spec)?;
                 Ok(Question::Command(ticket.expect("the server has a network")))
             }
@@ -202,6 +208,7 @@ impl System {
         if !is_idle || cluster.is_paused(server) {
             return Ok(None);
         }
+        cluster.annotate(&Annotation::Purpose(Purpose::Probe));
         let offset = cluster.type_query(server, &line.text)?;
         Ok(Some(TypedQuestion { line: line.clone(), offset, read_at: None }))
     }

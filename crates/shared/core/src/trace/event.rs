@@ -604,9 +604,9 @@ impl OperationEvent<'_> {
             Self::Invoked(operation) => {
                 visitor.kind(14, "invoked").text("node", client).saved("operation", operation).hashed(operation)
             }
-            Self::Completed { completion, requests: Requests { count, server } } => {
+            Self::Completed { completion, requests: Requests { count, server, is_server_assumed } } => {
                 let visitor = visitor.kind(15, "completed").text("node", client).json("answer", completion);
-                let visitor = visitor.number("requests", *count);
+                let visitor = visitor.number("requests", *count).saved_if(*is_server_assumed, "server_assumed", true);
                 match server {
                     Some(server) => visitor.text("server", server),
                     None => visitor.hashed(""),
@@ -626,6 +626,8 @@ pub struct Requests {
     pub count: u64,
     /// The server whose answer ended the operation. Without an answer, the server that the last request was sent to.
     pub server: Option<NodeName>,
+    /// Whether `server` is only the one that the client has joined. A client's own program may have chosen another.
+    pub is_server_assumed: bool,
 }
 
 /// An event of a message in the network.

@@ -6,6 +6,7 @@
 //!
 //! Deliberately missing: files and terminals. Observers write to [`Sink`]s, and do not know what these are.
 
+mod annotation;
 mod connections;
 mod event;
 mod failure;
@@ -23,6 +24,7 @@ mod sink;
 mod snapshots;
 mod step_state;
 
+pub use annotation::{Annotation, Purpose, ReadPart, ServerDump, StateRead};
 pub use connections::{ConnectionCounts, ConnectionEvent, ConnectionName, Connections};
 pub use event::{
     Death, Event, FileLoss, MessageEnd, MessageEvent, NodeEvent, NodeProgram, OperationEvent, Requests, ScriptEvent,

@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::base::{NodeName, SystemError, Time};
 use crate::finding::Finding;
 use crate::machine::Payload;
-use crate::trace::{Event, FaultChange, MessageName, NodeEvent, PacketFate, ScriptEvent};
+use crate::trace::{Annotation, Event, FaultChange, MessageName, NodeEvent, PacketFate, ScriptEvent};
 
 /// The number and the time of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,6 +44,9 @@ pub trait Observer {
 
     /// Receives a gap that is not an event.
     fn note_gap(&mut self, _gap: &Finding) {}
+
+    /// Receives a fact that belongs to the next event.
+    fn annotate(&mut self, _annotation: &Annotation) {}
 }
 
 /// What a run produces only if an observer wants it, because it takes time.
@@ -221,6 +224,13 @@ impl Trace {
     pub fn note_gap(&mut self, gap: &Finding) {
         for observer in &mut self.observers {
             observer.note_gap(gap);
+        }
+    }
+
+    /// Passes a fact that belongs to the next event to every observer.
+    pub fn annotate(&mut self, annotation: &Annotation) {
+        for observer in &mut self.observers {
+            observer.annotate(annotation);
         }
     }
 

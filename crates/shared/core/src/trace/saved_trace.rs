@@ -18,7 +18,9 @@ use crate::finding::{Code, Finding};
 use crate::trace::json_line::JsonLine;
 use crate::trace::migration::Migration;
 use crate::trace::recording::{FORMAT, MachineStart, RECORDING_VERSION};
-use crate::trace::{Event, EventHeader, FaultChange, Interest, Memory, Observer, ScriptEvent, Sink};
+use crate::trace::{
+    Annotation, Event, EventHeader, FaultChange, Interest, Memory, Observer, Purpose, ScriptEvent, Sink, StateRead,
+};
 use crate::wire::control::Revision;
 use crate::wire::disk::FileName;
 use crate::wire::program_disk::DiskOrder;
@@ -43,6 +45,10 @@ pub struct TraceLines {
     faults: Vec<FaultChange>,
     /// The saved gaps that are not events. The last line gets them, because no record omits that one.
     gaps: Vec<Finding>,
+    /// The purpose of the operation that the next event begins.
+    purpose: Purpose,
+    /// The states that were read since the last event.
+    reads: Vec<StateRead>,
 }
 
 impl TraceLines {
@@ -54,7 +60,15 @@ impl TraceLines {
     pub fn new(sink: Sink) -> Result<Self, SystemError> {
         let mut line = JsonLine::default();
         sink.bytes(line.begin().field("format", FORMAT).field("version", TRACE_VERSION).end())?;
-        Ok(Self { sink, line, command: String::new(), faults: Vec::new(), gaps: Vec::new() })
+        Ok(Self {
+            sink,
+            line,
+            command: String::new(),
+            faults: Vec::new(),
+            gaps: Vec::new(),
+            purpose: Purpose::Script,
+            reads: Vec::new(),
+        })
     }
 
     /// Creates an observer that writes to memory, and returns that memory too.
@@ -76,6 +90,12 @@ impl Observer for TraceLines {
         if !self.faults.is_empty() {
             line.field("faults", std::mem::take(&mut self.faults));
         }
+        if self.purpose != Purpose::Script {
+            line.field("purpose", std::mem::take(&mut self.purpose));
+        }
+        if !self.reads.is_empty() {
+            line.field("reads", std::mem::take(&mut self.reads));
+        }
         let is_last = matches!(event, Event::Stopped { .. } | Event::End { .. });
         if is_last && !self.gaps.is_empty() {
             line.field("gaps", std::mem::take(&mut self.gaps));
@@ -88,6 +108,13 @@ impl Observer for TraceLines {
         // Other warnings may depend on the host. These explain a verdict, or why two records differ.
         if gap.is_undecided() || gap.code == Code::MayNotRepeat {
             self.gaps.push(gap.clone());
+        }
+    }
+
+    fn annotate(&mut self, annotation: &Annotation) {
+        match annotation {
+            Annotation::Purpose(purpose) => self.purpose = *purpose,
+            Annotation::StateRead(read) => self.reads.push(read.clone()),
         }
     }
 

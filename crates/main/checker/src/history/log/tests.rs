@@ -72,7 +72,7 @@ fn error(code: ErrorCode) -> Completion {
 }
 
 const fn asked(count: u64) -> Requests {
-    Requests { count, server: Some(SERVER) }
+    Requests { count, server: Some(SERVER), is_server_assumed: false }
 }
 
 /// Returns the `type` and the `value` of the line with which an operation ends.

@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::{NodeName, Span, Time, limits};
 use splitbrain_core::finding::GapKind;
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::assertion::without_sdk_banner;
 use splitbrain_script::TextCondition;
 use splitbrain_system::{CommandEnd, CommandSpec, EndedCommand, quoted};
@@ -61,7 +62,8 @@ fn await_output(
             Some(deadline) => deadline.max(start) - start,
             None => limits::COMMAND,
         };
-        let spec = CommandSpec { words, kind: CommandKind::Query, limit };
+        let purpose = if wrong.is_some() { Purpose::Retry } else { Purpose::Script };
+        let spec = CommandSpec { words, kind: CommandKind::Query, purpose, limit };
         let Some(mut command) = run_at(experiment, node, spec)? else {
             return Ok(CheckResult::unknown("that the command cannot run"));
         };

@@ -2,6 +2,7 @@
 
 use splitbrain_core::base::{NodeName, Span, Time};
 use splitbrain_core::store::{Operation, Value};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_script::{TextCondition, without_punctuation};
 
@@ -26,7 +27,8 @@ pub(super) fn await_value(
     let mut wrong = None;
     loop {
         let asked = experiment.cluster().now();
-        let ticket = submit(experiment, client, Operation::Get { key: Value::text(key) })?;
+        let purpose = if wrong.is_some() { Purpose::Retry } else { Purpose::Script };
+        let ticket = submit(experiment, client, Operation::Get { key: Value::text(key) }, purpose)?;
         let completion = match deadline {
             None => Some(experiment.client().await_answer(ticket)?),
             Some(deadline) => experiment.client().await_answer_until(ticket, deadline)?,

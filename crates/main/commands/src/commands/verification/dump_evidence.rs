@@ -5,6 +5,7 @@
 //! where no line can notice that write.
 
 use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::Completion;
 use splitbrain_orchestrator::RunError;
 use splitbrain_system::{Doubt, DumpKind, PollPauses, STEADY_TIME};
@@ -54,7 +55,7 @@ fn write_probe(experiment: &mut Experiment) -> Result<bool, RunError> {
     for client in experiment.cluster().node_names() {
         if can_probe(experiment, client) && !experiment.system().operations().is_busy(client) {
             let put = next_probe(experiment, client);
-            let ticket = submit(experiment, client, put)?;
+            let ticket = submit(experiment, client, put, Purpose::Probe)?;
             let completion = experiment.client().await_answer(ticket)?;
             settle(experiment)?;
             if matches!(completion, Completion::Ok(_)) {

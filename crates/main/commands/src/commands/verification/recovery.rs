@@ -7,7 +7,7 @@ use splitbrain_checker::history::{Call, CallOutcome, Moment};
 use splitbrain_core::base::{NodeKind, NodeName, Span, Time, counted, limits};
 use splitbrain_core::fault::{DiskFault, ProbePurpose};
 use splitbrain_core::store::{Operation, Value};
-use splitbrain_core::trace::{FailureKind, Problem};
+use splitbrain_core::trace::{FailureKind, Problem, Purpose};
 use splitbrain_core::wire::{Completion, ErrorCode, Stamp};
 use splitbrain_core::wording::Disagreement;
 use splitbrain_protocols::Consistency;
@@ -429,7 +429,7 @@ pub(super) fn probe_clients(
             if !experiment.system().offers(*client, SystemPart::of(&operation(client))) {
                 continue;
             }
-            tickets.push((client, submit(experiment, *client, operation(client))?));
+            tickets.push((client, submit(experiment, *client, operation(client), Purpose::Probe)?));
         }
         for (client, ticket) in tickets {
             let completion = await_probe(experiment, *client, &operation(client), &value, ticket, deadline)?;
@@ -490,7 +490,7 @@ fn await_probe(
         }
         stale = if is_stale { completion } else { None };
         wait(experiment, pauses.next(now, deadline))?;
-        ticket = submit(experiment, client, operation.clone())?;
+        ticket = submit(experiment, client, operation.clone(), Purpose::Probe)?;
     }
 }
 
