@@ -219,11 +219,9 @@ fn a_failing_node_leaves_the_record_of_its_run() {
     let output = command.output().expect("it ends");
     assert_eq!(output.status.code(), Some(3), "{}", golden(&output));
     let folder = record_of(&output).expect("it is named last");
-    assert_eq!(
-        Record::read(&folder),
-        recorded(&Project::new(), "out", &[], FAILING, 3),
-        "it is the record that --out keeps"
-    );
+    let mut kept = Record::read(&folder);
+    assert!(kept.0.remove("title.txt").is_some());
+    assert_eq!(kept, recorded(&Project::new(), "out", &[], FAILING, 3), "it is the record that --out keeps");
 }
 
 /// With `--out` the user knows where it is.

@@ -27,6 +27,8 @@ pub const TRACE: &str = "trace.jsonl";
 pub const HISTORY: &str = "history.jsonl";
 /// The name of the file with the states of the built-in servers.
 pub(super) const STATES: &str = "states.jsonl";
+/// The name of the file with the name of the script. Only a record whose directory the user has not named has it.
+pub(super) const TITLE: &str = "title.txt";
 /// The name of the directory that contains a directory for each node.
 pub(super) const NODES: &str = "nodes";
 /// The names of a node's log and of the directories for its disk, for `{data}`, and for the results of commands, in the
@@ -262,6 +264,12 @@ pub fn name_in_record(record: &Path, node: NodeName) -> String {
         }
     }
     own_name
+}
+
+/// Returns the name of the script of a record whose directory the user has not named.
+#[must_use]
+pub fn recorded_title(record: &Path) -> Option<String> {
+    fs::read_to_string(record.join(TITLE)).ok().filter(|title| !title.is_empty())
 }
 
 /// Returns the files with stacks in a record.

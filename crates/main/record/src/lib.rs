@@ -23,13 +23,14 @@ mod states;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use directory::{FILES, STDOUT, TRANSCRIPT};
+use directory::{FILES, STDOUT, TITLE, TRANSCRIPT};
 pub use directory::{
     HISTORY, RecordDestination, SCRIPT, TRACE, command_outputs, name_in_record, node_log, node_logs, recorded_loops,
-    stack_files, stacks_command,
+    recorded_title, stack_files, stacks_command,
 };
 use file::RecordFile;
 pub use kept::KeptRecords;
@@ -113,6 +114,16 @@ impl RunRecord {
     #[must_use]
     pub fn script(&self) -> Sink {
         self.files[SCRIPT].sink()
+    }
+
+    /// Saves the name of the script, if the name of the directory says nothing about the run. The trace must not have it,
+    /// because it is the same wherever the script is.
+    pub fn save_title(&self, script: &str) {
+        let path = self.directory.join(TITLE);
+        // Without the file, a report has the directory as its title. That is no reason to stop the run.
+        if !self.is_named && fs::write(&path, script).is_ok() {
+            fixed_modes::reset_file(&path);
+        }
     }
 
     /// Returns the directory that contains a directory for each node.

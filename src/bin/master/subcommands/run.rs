@@ -141,6 +141,7 @@ fn run_prompt(invocation: Invocation<'_>) -> Result<Verdict, ToolError> {
     }
     let first_lines = system_lines(arguments)?;
     recorded(invocation, RunSource::Prompt, None, None, &|recording| {
+        recording.record.save_title("prompt");
         let PromptOutcome { findings, stop } = prompt(
             options(invocation, recording),
             recording.observers(arguments.packets)?,
@@ -214,6 +215,7 @@ fn run_parsed(
             recording.record.script().bytes(bytes)?;
         }
         recording.record.script().flush()?;
+        recording.record.save_title(&source.name);
         let _limit = arguments.limits.limit(&recording.interruption)?;
         let mut options = options(invocation, recording);
         if options.form == OutputForm::Transcript {

@@ -14,7 +14,7 @@ use splitbrain_explore::planted::PlantedBug;
 use splitbrain_orchestrator::{Interruption, RunLoops, Spawner};
 use splitbrain_process::{SyscallLogs, TimeMode};
 use splitbrain_protocols::Protocol;
-use splitbrain_record::TRACE;
+use splitbrain_record::{TRACE, recorded_title};
 
 use crate::arguments::ShowArguments;
 use crate::shared::input::{Extent, open_trace, read_source};
@@ -118,12 +118,15 @@ impl Viewer<'_> {
         Ok(DrawnRun { name, trace, diagram, verdict, errors, syscall_logs })
     }
 
-    /// Returns `--title`, or else the path with the choices that tell two runs apart: `a.txt seed 3 raft`.
+    /// Returns `--title`, or else the script or the directory, with the choices that tell two runs apart:
+    /// `a.txt seed 3 raft`.
     fn title_of(&self, run: &ChosenRun<'_>) -> String {
         if let Some(title) = &self.arguments.title {
             return title.clone();
         }
-        let mut title = run.source.display().to_string();
+        // Two saved runs may be of one script, and then only their directories tell them apart.
+        let script = recorded_title(run.source).filter(|_| self.arguments.other.is_none());
+        let mut title = script.unwrap_or_else(|| run.source.display().to_string());
         if let Some(seed) = run.seed {
             title += &format!(" seed {seed}");
         }
