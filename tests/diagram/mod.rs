@@ -3,4 +3,5 @@
 mod disk_calls;
 mod logs;
 mod show;
+mod show_cause;
 mod show_page;

@@ -14,10 +14,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::NodeName;
+use splitbrain_core::store::{Operation, Value};
 use splitbrain_core::trace::{Exhibit, LostElement, is_heartbeat};
 
 use crate::labels::values_in_words;
-use crate::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRequest, Fate, TimePoint};
+use crate::{Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRequest, Fate, TimePoint, TimedOutcome};
 
 /// The past of an answer, as indices into the diagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,6 +36,9 @@ const LOST: usize = 5;
 
 /// The greatest number of steps in the past of an answer. The latest are kept.
 const STEPS: usize = 30;
+
+/// How many writes of its key are shown with a failed `get`. It takes two to show a conflict.
+const LAST_WRITES: usize = 2;
 
 /// Returns the past of the answer to the operation with this index. It is empty if the operation has not ended.
 #[must_use]
@@ -107,6 +111,22 @@ pub(super) fn lost_effects(diagram: &Diagram, operation: &DrawnOperation, until:
 }
 
 impl DrawnFinding {
+    /// Returns the indices of writes that the check has not named, but that the reader needs, in ascending order: those
+    /// of the values in which stores differ, or else the last ones of the key that a failed `get` has asked for.
+    pub(super) fn related_writes(&self, diagram: &Diagram) -> Vec<usize> {
+        if let Some(read) = self.differing_read {
+            return diagram.reads[read].differing_writes(diagram);
+        }
+        let has_witnesses = !self.problems[self.main_problem()].witnesses.is_empty();
+        let Some(index) = self.operation(diagram).filter(|_| !has_witnesses) else { return Vec::new() };
+        let DrawnRequest::Store(Operation::Get { key }) = &diagram.operations[index].request else { return Vec::new() };
+        let writes_key =
+            |other: &usize| diagram.operations[*other].written().is_some_and(|(written, _)| written == key);
+        let mut writes: Vec<_> = (0..index).rev().filter(writes_key).take(LAST_WRITES).collect();
+        writes.reverse();
+        writes
+    }
+
     /// Returns why servers lack the first missing element, if a message with it was lost and no other one reached them.
     #[must_use]
     pub fn unrepaired_loss(&self, diagram: &Diagram) -> Option<String> {
@@ -121,6 +141,17 @@ impl DrawnFinding {
             let [from, to] = [from, to].map(|node| diagram.services.name_of(*node));
             format!("the `{kind}` message that carried it from {from} to {to} was lost ({reason}) and never resent")
         })
+    }
+}
+
+impl DrawnOperation {
+    /// Returns the key and the value of a `put` or a `cas` that may have taken effect.
+    pub(super) fn written(&self) -> Option<(&Value, &Value)> {
+        let DrawnRequest::Store(Operation::Put { key, value } | Operation::Cas { key, to: value, .. }) = &self.request
+        else {
+            return None;
+        };
+        (self.outcome != TimedOutcome::Failed).then_some((key, value))
     }
 }
 

@@ -22,6 +22,8 @@ pub struct DrawnFinding {
     pub problems: Vec<Problem>,
     /// The lines that the terminal has shown below the finding.
     pub explanation: Vec<String>,
+    /// The index in [`Diagram::reads`] of the differing states that the failed command has read, if it has.
+    pub differing_read: Option<usize>,
 }
 
 impl DrawnFinding {
@@ -218,6 +220,7 @@ impl Diagram {
             text: text.to_owned(),
             problems: vec![text.to_owned().into()],
             explanation: Vec::new(),
+            differing_read: None,
         };
         self.findings.insert(self.findings.partition_point(|other| other.moment <= moment), finding);
     }

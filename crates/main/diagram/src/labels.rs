@@ -8,11 +8,12 @@ use std::fmt;
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 use splitbrain_core::base::NodeName;
+use splitbrain_core::gateway::{LOCAL_FIELD, TEXT_FIELD};
 
 use crate::words::visible;
 
 /// The fields of messages that only number, address or verify the others. They are not shown.
-pub(super) const BOOKKEEPING: [&str; 16] = [
+pub(super) const BOOKKEEPING: [&str; 18] = [
     "type",
     "msg_id",
     "in_reply_to",
@@ -29,6 +30,8 @@ pub(super) const BOOKKEEPING: [&str; 16] = [
     "round",
     "more",
     "src",
+    TEXT_FIELD,
+    LOCAL_FIELD,
 ];
 
 /// The fields whose values are clear without their names: the parts of an operation, as a script writes it, and words.

@@ -4,6 +4,7 @@
 //! `reading.rs` builds the diagram from a saved trace, with the durations of faults (`faults.rs`) and the verdict
 //! (`findings.rs`); `states.rs` adds the servers' states, and `disk_calls.rs` joins disk calls with the crashes that
 //! undid them. `causes.rs` finds the steps that led to a response, and the lost messages that would have changed it.
+//! `state_reads.rs` finds where the states that were read from a user's servers differ.
 //! `columns.rs` renders a diagram for a terminal, `page.rs` as HTML, `picture.rs` as SVG, and `comparison.rs` shows two
 //! runs side by side. `merged_log.rs` merges the logs of all nodes with faults and operations. `timeline.rs` plots
 //! throughput and latency, `html.rs` has the template of all pages, and `words.rs` the labels of all views.
@@ -23,11 +24,13 @@ mod findings;
 mod html;
 mod labels;
 mod merged_log;
+mod message_words;
 mod packets;
 mod page;
 mod picture;
 mod reading;
 mod request;
+mod state_reads;
 mod timeline;
 mod unnumbered;
 mod words;
@@ -45,6 +48,7 @@ pub use page::page;
 pub use picture::{MAX_PICTURE_HEIGHT, PICTURE_MARK, is_far_too_high, picture};
 pub use reading::{NO_ANSWER, read_diagram};
 pub use request::DrawnRequest;
+pub use state_reads::{DrawnRead, StateDifference};
 pub use timeline::{TimedOutcome, Timeline};
 pub use words::visible;
 
@@ -83,6 +87,8 @@ pub struct Diagram {
     pub findings: Vec<DrawnFinding>,
     /// What servers held after each change. The trace lacks that, so it is empty until the caller adds it.
     pub states: Vec<StepState>,
+    /// The states that the run has read from a user's servers.
+    pub reads: Vec<DrawnRead>,
     /// Whether nodes have sent packets in virtual time.
     pub has_packets: bool,
     /// Whether a server runs a user's program.
@@ -135,6 +141,8 @@ pub struct Step {
     pub changes: StateChange,
     /// The text that the node wrote to its standard error in the step.
     pub log: String,
+    /// Whether its input is a line that the master has typed to read the node's state.
+    pub is_probe: bool,
 }
 
 /// The kinds of events of a node.
@@ -199,6 +207,8 @@ pub struct DrawnMessage {
     pub to: NodeName,
     /// The `type` of the body.
     pub kind: String,
+    /// The first word of the data, if the message is a packet with text.
+    pub word: Option<String>,
     /// The body, as JSON.
     pub body: String,
     /// When the message left its sender.
@@ -247,7 +257,8 @@ impl Fate {
 pub struct DrawnOperation {
     /// The client.
     pub client: NodeName,
-    /// The server that responded, or else the last one that was asked. `None` if the trace names none.
+    /// The server that responded, or else the last one that was asked. `None` if that is not known, as when a
+    /// client's own program has chosen it.
     pub server: Option<NodeName>,
     /// What the client has asked for.
     pub request: DrawnRequest,
@@ -267,6 +278,10 @@ pub struct DrawnOperation {
     pub outcome: TimedOutcome,
     /// Whether checks found the answer right or wrong.
     pub judgement: Judgement,
+    /// Whether the master has made it for a check of its own, or it is an attempt that an `expect` has repeated.
+    pub is_auxiliary: bool,
+    /// The event in which the master last sent a request for it, if the master performs it for its client.
+    pub last_request: Option<u64>,
 }
 
 /// An event that concerns all nodes.

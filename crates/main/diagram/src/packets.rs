@@ -9,6 +9,8 @@ use splitbrain_core::ip::{IpPacket, Segment};
 use splitbrain_core::trace::packet_in_body;
 use splitbrain_proxy::{CallEvent, CallTracker};
 
+use crate::message_words::first_word;
+
 /// The most characters of the data that are shown.
 const MAX_CHARS: usize = 200;
 /// The least length of lines of text before binary data that are taken for a header, as in HTTP or RESP.
@@ -19,30 +21,39 @@ const LEAST_PARTIAL_CHUNK_BYTES: usize = 512;
 /// The body of a packet without data.
 pub(super) const WITHOUT_DATA: &str = "{}";
 
-/// Returns the body under which a packet is shown, or `None` if the message is none.
-pub(super) fn shown_body(kind: &str, body: &str, calls: &mut CallTracker, now: Time) -> Option<String> {
+/// A packet as it is shown.
+pub(super) struct ShownPacket {
+    pub body: String,
+    /// The first word of its data, if they are text.
+    pub word: Option<String>,
+}
+
+/// Returns how a packet is shown, or `None` if the message is none.
+pub(super) fn shown_packet(kind: &str, body: &str, calls: &mut CallTracker, now: Time) -> Option<ShownPacket> {
     let packet = packet_in_body(kind, body)?;
     if let Some(data) = IpPacket::parse(&packet).and_then(|packet| packet.datagram()) {
-        return Some(body_with(&in_words(data)));
+        let words = in_words(data);
+        return Some(ShownPacket { body: body_with(&words), word: first_word(&words) });
     }
     let segment = Segment::parse(&packet);
     let events = segment.map(|segment| calls.note_sent(&segment, now)).unwrap_or_default();
     let data = segment.map_or(&*packet, |segment| segment.data);
     if segment.is_some_and(|segment| segment.has(Segment::RST)) {
-        return Some(reset_body());
+        return Some(ShownPacket { body: reset_body(), word: None });
     }
     if data.is_empty() {
-        return Some(WITHOUT_DATA.to_owned());
+        return Some(ShownPacket { body: WITHOUT_DATA.to_owned(), word: None });
     }
     let words = in_words(data);
-    Some(match events.first() {
+    let body = match events.first() {
         // In a narrow column, a position would hide the data, which says more.
         Some(CallEvent { name, reply: None, .. }) if name.is_position => body_with(&format!("{words} [{}]", name.text)),
         Some(CallEvent { name, reply: None, .. }) if !words.starts_with(&*name.text) => {
             body_with(&format!("[{}] {words}", name.text))
         }
         Some(_) | None => body_with(&words),
-    })
+    };
+    Some(ShownPacket { body, word: first_word(&words) })
 }
 
 /// Returns the body under which a RST is shown.
@@ -97,7 +108,8 @@ mod tests {
         for header in [&broadcast[..], &multicast] {
             let packet = [header, &[0, 7, 0, 7, 0, 10, 0, 0], b"hi"].concat();
             let body = splitbrain_core::trace::packet_body("udp:7", &packet);
-            assert_eq!(shown_body("udp:7", &body, &mut CallTracker::default(), Time(0)).unwrap(), r#"{"data":"hi"}"#);
+            let shown = shown_packet("udp:7", &body, &mut CallTracker::default(), Time(0)).unwrap();
+            assert_eq!(shown.body, r#"{"data":"hi"}"#);
         }
     }
 

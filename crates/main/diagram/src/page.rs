@@ -9,17 +9,19 @@
 //! | `term`, `bookkeeping` | the word for a term, the fields of messages that arrows do not show |
 //! | `unnamed`, `shownOnce` | the fields that arrows show without their names, and those that they do not repeat |
 //! | `nodes` | name, kind: `server`, `client`, `service`; for a member of a named service, its label |
-//! | `types` | the types of messages |
-//! | `messages` | from, to, type, body, time and event of send and of end, fate, reason, marks, sending step |
+//! | `types` | the types of messages; for packets with text, their first words |
+//! | `messages` | from, to, type, body, time and event of send and of end, fate, reason, marks, sending step, and the port if the type is a first word |
 //! | `steps` | event, time, node, kind, text, kind of the cause, index of the cause, changes |
+//! | `probeSteps` | the steps in which the master has typed a line to read a state |
 //! | `diskCalls` | event, time, node, number, text, whether it is ordinary, the step of the crash that undid it |
 //! | `diskLosses` | for each step that is a crash with a simulated disk: a `summary`, the lost `changes`, the number of lost `calls` |
-//! | `operations` | client, text, time and event of begin and of end, answer, 1 if its outcome is known, judgement, brief answer, server |
+//! | `operations` | client, text, time and event of begin and of end, answer, 1 if its outcome is known, judgement, brief answer, server, whether it is a probe or a repeated attempt, the event of its last request |
 //! | `log` | event, node, source as an object such as `{"log": STEP}`, text: the lines of `merged_log.rs` |
 //! | `notes` | event, time, kind, text |
 //! | `states` | event, node, the parts that changed: `chain`, `log`, `queue`, `store` |
+//! | `reads` | objects with the `event`, and the `at`, `part` and `servers` of a state that was read, and their first `difference` |
 //! | `faults` | time and event of begin and of end, kind, text, node, pairs of senders and recipients |
-//! | `findings` | objects with `event`, the event `wrongAt`, `line`, `text`, `headline`, `explanation`, `problems`, and the `main` problem and `operation` to look at first |
+//! | `findings` | objects with `event`, the event `wrongAt`, `line`, `text`, `headline`, `explanation`, `problems`, and the `main` problem and `operation` to look at first; the `read` in which servers differ, and related `writes` |
 //! | `pasts` | for each operation that is explained: the `steps` that led to its answer, and `lost` messages |
 //! | `losses` | for each operation whose effect is missed: the lost messages that carried it |
 //! | `view` | what is shown at first: `nodes`, `types`, `from`, `to`, `eachDiskCall`, and the operation of `why` |
@@ -40,10 +42,11 @@ use splitbrain_core::wire::program_disk::DiskLoss;
 use splitbrain_core::wire::{ServerRole, StateChange};
 
 use crate::causes::{lost_effects, past};
-use crate::columns::{View, message_types};
+use crate::columns::View;
 use crate::html::{document, escaped};
 use crate::labels::{BOOKKEEPING, SHOWN_ONCE, UNNAMED};
 use crate::merged_log::merged_log;
+use crate::message_words::MessageTypes;
 use crate::{
     Cause, Diagram, DrawnFinding, DrawnOperation, Fate, RESTARTED, StepKind, TimePoint, TimedOutcome, Timeline,
 };
@@ -54,7 +57,10 @@ const STYLE: &str = include_str!("page/style.css");
 const SCRIPT: &str = concat!(
     include_str!("page/data.js"),
     include_str!("page/states.js"),
+    include_str!("page/reads.js"),
+    include_str!("page/probes.js"),
     include_str!("page/scale.js"),
+    include_str!("page/folds.js"),
     include_str!("page/drawing.js"),
     include_str!("page/faults.js"),
     include_str!("page/text.js"),
@@ -111,11 +117,12 @@ fn stacks(diagram: &Diagram) -> String {
 
 /// Returns the chart of rate and latency, or nothing if the run has few operations.
 fn timeline(diagram: &Diagram) -> String {
-    if diagram.operations.len() < TIMED_OPERATIONS {
+    let operations = || diagram.operations.iter().filter(|operation| !operation.is_auxiliary);
+    if operations().count() < TIMED_OPERATIONS {
         return String::new();
     }
     let mut timeline = Timeline::default();
-    for operation in &diagram.operations {
+    for operation in operations() {
         let timed_out = if operation.outcome == TimedOutcome::Unknown { operation.deadline } else { None };
         let ended = operation.ended.map_or(diagram.end, |ended| ended.at);
         let ended = timed_out.map_or(ended, |deadline| deadline.min(ended));
@@ -150,6 +157,10 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
     let mut losses: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for finding in diagram.findings.iter().take(EXPLAINED_FINDINGS) {
         explained.extend(finding.operation(diagram));
+        for index in finding.related_writes(diagram) {
+            let lost = lost_effects(diagram, &diagram.operations[index], finding.moment);
+            losses.insert(index, lost.iter().filter_map(on_page).collect());
+        }
         for problem in &finding.problems {
             let wrong = problem.wrong.iter().filter_map(|event| diagram.operation_of(*event));
             let answered = wrong.filter_map(|index| diagram.operations[index].ended).max();
@@ -169,12 +180,12 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
         (index, json!({"steps": past.steps, "lost": past.lost.iter().filter_map(on_page).collect::<Vec<_>>()}))
     };
     let finding = |finding: &DrawnFinding| {
-        let DrawnFinding { moment, line, text, problems, explanation } = finding;
+        let DrawnFinding { moment, line, text, problems, explanation, differing_read } = finding;
         let (headline, operation) = (finding.headline(diagram), finding.operation(diagram));
         json!({
             "event": moment.event, "wrongAt": finding.wrong_moment(diagram).event, "line": line, "text": text,
             "headline": headline, "problems": problems, "main": finding.main_problem(), "operation": operation,
-            "explanation": explanation,
+            "explanation": explanation, "read": differing_read, "writes": finding.related_writes(diagram),
         })
     };
     let to = Some(view.to).filter(|to| *to != Time(u64::MAX));
@@ -184,7 +195,7 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
         "pasts": explained.into_iter().map(past_of).collect::<BTreeMap<_, _>>(),
         "losses": losses,
         "view": {
-            "nodes": view.nodes, "types": view.types, "from": view.from, "to": to, "why": why,
+            "nodes": view.nodes, "from": view.from, "to": to, "why": why,
             "eachDiskCall": view.shows_each_disk_call(),
         },
     })
@@ -194,7 +205,8 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
 fn data(diagram: &Diagram, view: &View) -> String {
     let places: BTreeMap<NodeName, usize> = diagram.nodes.iter().copied().zip(0..).collect();
     let place_of = |node: Option<NodeName>| nullable(node.and_then(|node| places.get(&node).copied()));
-    let types = message_types(diagram);
+    let message_types = MessageTypes::of(diagram);
+    let types = message_types.all();
     let type_places: BTreeMap<&str, usize> = types.iter().copied().zip(0..).collect();
     // The page leaves out messages that were never sent. Steps refer to the other ones by their indices in this list.
     let is_sent = |place: &usize| diagram.messages[*place].fate.is_shown();
@@ -203,6 +215,10 @@ fn data(diagram: &Diagram, view: &View) -> String {
     (head["end"], head["missing"], head["types"]) = (json!(diagram.end), json!(diagram.missing), json!(types));
     (head["term"], head["bookkeeping"]) = (json!(diagram.word_for_term()), json!(BOOKKEEPING));
     (head["unnamed"], head["shownOnce"]) = (json!(UNNAMED), json!(SHOWN_ONCE));
+    head["view"]["types"] = json!(message_types.selected_by(view));
+    head["reads"] = json!(diagram.reads);
+    let probe_steps: Vec<_> = (0..diagram.steps.len()).filter(|index| diagram.steps[*index].is_probe).collect();
+    head["probeSteps"] = json!(probe_steps);
     head["restarted"] = json!(RESTARTED);
     // The tables are written as text, and follow within the same object.
     let mut data = head.to_string();
@@ -238,9 +254,12 @@ fn data(diagram: &Diagram, view: &View) -> String {
         };
         let marks = message.marks.iter().fold(0, |marks, mark| marks | bit(mark));
         let ended = time_and_event(message.ended);
-        let (from, to, kind) = (places[&message.from], places[&message.to], type_places[&*message.kind]);
+        let (from, to) = (places[&message.from], places[&message.to]);
+        let shown_type = message_types.type_of(message);
+        let kind = type_places[shown_type];
+        let port = if shown_type == message.kind { "" } else { &message.kind };
         let TimePoint { at, event } = message.sent;
-        (from, to, kind, &message.body, at, event, ended.0, ended.1, fate, reason, marks, nullable(message.step))
+        (from, to, kind, &message.body, at, event, ended.0, ended.1, fate, reason, marks, nullable(message.step), port)
     });
     data += &table("steps", &diagram.steps, |step| {
         let (what, text) = match &step.what {
@@ -280,6 +299,8 @@ fn data(diagram: &Diagram, view: &View) -> String {
             *judgement as u8,
             brief_answer,
             server,
+            u8::from(operation.is_auxiliary),
+            operation.last_request.map_or(-1, number),
         )
     });
     data += &table("notes", &diagram.notes, |note| (note.moment.event, note.moment.at, note.kind as u8, &note.text));

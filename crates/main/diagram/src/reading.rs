@@ -15,7 +15,9 @@ use splitbrain_core::base::{NamedService, NodeName, Span, Time, user_json};
 use splitbrain_core::finding::Finding;
 use splitbrain_core::gateway::SERVER_FIELD;
 use splitbrain_core::store;
-use splitbrain_core::trace::{Exhibit, FailureKind, FaultChange, Problem, SavedTrace, TraceError, upgrade_finding};
+use splitbrain_core::trace::{
+    Exhibit, FailureKind, FaultChange, Problem, Purpose, SavedTrace, StateRead, TraceError, upgrade_finding,
+};
 use splitbrain_core::wire::control::InvokeOk;
 use splitbrain_core::wire::envelope::{
     CLOCK, Done, LineFromNode, LineToNode, MASTER, SetTimer, kind_of, kind_or_untyped,
@@ -28,12 +30,12 @@ use splitbrain_proxy::CallTracker;
 use crate::disk_calls::DiskCallReader;
 use crate::faults::LinkFaultReader;
 use crate::findings::drop_partial_cycle;
-use crate::packets::{WITHOUT_DATA, reset_body, segment_body, shown_body};
+use crate::packets::{ShownPacket, WITHOUT_DATA, reset_body, segment_body, shown_packet};
 use crate::unnumbered::UnnumberedMessages;
 use crate::words::visible;
 use crate::{
-    Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRequest, Fate, Judgement, Note, NoteKind,
-    RESTARTED, Step, StepKind, TimePoint, TimedOutcome,
+    Cause, Diagram, DrawnFinding, DrawnMessage, DrawnOperation, DrawnRead, DrawnRequest, Fate, Judgement, Note,
+    NoteKind, RESTARTED, Step, StepKind, TimePoint, TimedOutcome,
 };
 
 /// The result of an operation that was not answered.
@@ -130,6 +132,12 @@ struct Line<'a> {
     undecided: bool,
     #[serde(default)]
     gaps: Vec<Finding>,
+    #[serde(default)]
+    purpose: Purpose,
+    #[serde(default)]
+    server_assumed: bool,
+    #[serde(default)]
+    reads: Vec<StateRead>,
 }
 
 /// What a line says about the request of a workload.
@@ -166,6 +174,8 @@ struct Reader {
     has_warned: bool,
     /// The indices of the operations that this command has begun since its last finding.
     begun_by_command: Vec<usize>,
+    /// The index of the first state that this command has read.
+    first_read_of_command: usize,
 }
 
 impl Reader {
@@ -180,6 +190,7 @@ impl Reader {
         for gap in &line.gaps {
             self.diagram.add_gap(moment, gap);
         }
+        self.diagram.reads.extend(line.reads.iter().map(|read| DrawnRead::new(line.event, read.clone())));
         match (line.kind, line.node) {
             ("step", Some(node)) => self.step(moment, node, line)?,
             ("started", Some(node)) => {
@@ -212,13 +223,13 @@ impl Reader {
             ("invoked", Some(client)) => {
                 let unknown = DrawnRequest::Message { kind: String::new(), fields: Vec::new() };
                 let request = line.operation.clone().map_or(unknown, DrawnRequest::Store);
-                let index = self.begin_operation(moment, client, request);
+                let index = self.begin_operation(moment, client, request, line.purpose);
                 self.operations.insert(client, index);
             }
             ("completed", Some(client)) => self.complete(moment, client, line)?,
             ("exec", Some(node)) => {
                 let text = line.text.clone().unwrap_or_default();
-                let index = self.begin_operation(moment, node, DrawnRequest::Exec(text));
+                let index = self.begin_operation(moment, node, DrawnRequest::Exec(text), line.purpose);
                 self.commands.insert(line.number, index);
             }
             ("exited", Some(_)) => self.end_exec(moment, line),
@@ -240,6 +251,8 @@ impl Reader {
             ("omitted", _) => {
                 let count = line.lines.unwrap_or_default();
                 self.expectation = None;
+                // The ends of these operations may be among the omitted events.
+                self.operations.clear();
                 self.diagram.missing = Some(format!("the record omits {count} events"));
             }
             ("end", _) => self.has_ended = true,
@@ -310,6 +323,7 @@ impl Reader {
         };
         (self.expectation, self.has_warned) = (line.text.clone().filter(is_expectation), false);
         self.begun_by_command.clear();
+        self.first_read_of_command = self.diagram.reads.len();
         self.note(moment, NoteKind::Command, line);
     }
 
@@ -371,7 +385,17 @@ impl Reader {
         self.expectation = None;
         self.begun_by_command.clear();
         let explanation = line.explanation.clone();
-        self.diagram.findings.push(DrawnFinding { moment, line: line.script_line, text, problems, explanation });
+        let may_compare =
+            line.kind == "finding" && matches!(kind, FailureKind::Command | FailureKind::Divergence { .. });
+        let differing_read = self.diagram.last_differing_read(self.first_read_of_command).filter(|_| may_compare);
+        self.diagram.findings.push(DrawnFinding {
+            moment,
+            line: line.script_line,
+            text,
+            problems,
+            explanation,
+            differing_read,
+        });
     }
 }
 
@@ -386,6 +410,7 @@ impl Reader {
             cause,
             changes: StateChange::default(),
             log: String::new(),
+            is_probe: false,
         });
     }
 
@@ -439,6 +464,7 @@ impl Reader {
     fn read_outputs(&mut self, moment: TimePoint, node: NodeName, line: &Line<'_>) -> serde_json::Result<()> {
         let step = self.diagram.steps.len() - 1;
         self.diagram.steps[step].log = line.log.clone().unwrap_or_default();
+        self.diagram.steps[step].is_probe = line.purpose == Purpose::Probe;
         // Outputs that are messages are numbered without gaps.
         let mut numbers = line.first_sent.into_iter().flat_map(|first| first..=u64::MAX);
         self.unnumbered.begin_step();
@@ -474,10 +500,9 @@ impl Reader {
                 self.timers.insert((node, id.into_owned()), step);
             }
             (dest, kind) => {
-                let packet = shown_body(kind, body, &mut self.calls, moment.at);
+                let packet = shown_packet(kind, body, &mut self.calls, moment.at);
                 self.diagram.has_packets |= packet.is_some();
-                let body = packet.as_deref().unwrap_or(body);
-                let message = dest.parse().ok().map(|to| new_message(moment, (node, to), kind, body));
+                let message = dest.parse().ok().map(|to| new_message(moment, (node, to), kind, body, packet));
                 return Ok(message.map(|message| DrawnMessage { step: Some(step), ..message }));
             }
         }
@@ -593,7 +618,7 @@ impl Reader {
     /// Adds a RST that `reset` has caused. It is an output of no step.
     fn add_reset(&mut self, moment: TimePoint, line: &Line<'_>) {
         if let (Some(ends), Some(kind)) = (ends(line), &line.message_type) {
-            self.send(line.message, new_message(moment, ends, kind, &reset_body()));
+            self.send(line.message, new_message(moment, ends, kind, &reset_body(), None));
         }
     }
 
@@ -607,14 +632,22 @@ impl Reader {
         let content = user_json::parse(body.get()).unwrap_or_default();
         let fields = |name: &str| content[name].as_u64();
         if line.kind == "sent" {
-            let packet = shown_body(kind, body.get(), &mut self.calls, moment.at);
-            self.send(line.message, new_message(moment, (from, to), kind, packet.as_deref().unwrap_or(body.get())));
+            let packet = shown_packet(kind, body.get(), &mut self.calls, moment.at);
+            let is_packet = packet.is_some();
+            self.send(line.message, new_message(moment, (from, to), kind, body.get(), packet));
+            // The master may send several requests for one operation of a client with a network.
+            if let Some(&index) = self.operations.get(&from) {
+                if !is_packet {
+                    self.diagram.operations[index].last_request = Some(moment.event);
+                }
+                return Ok(());
+            }
             // The trace has no operations for clients that the master is itself, so their requests are shown as such.
             if !from.is_server()
                 && from.service().is_none()
                 && let Some(id) = fields("msg_id")
             {
-                let index = self.begin_operation(moment, from, parse_body(kind, body.get())?);
+                let index = self.begin_operation(moment, from, parse_body(kind, body.get())?, line.purpose);
                 let named = content[SERVER_FIELD].as_str().and_then(|name| name.parse().ok());
                 self.diagram.operations[index].server = if to.is_server() { Some(to) } else { named.or(Some(to)) };
                 if let Some(WorkloadRequest { timeout }) = line.workload {
@@ -651,23 +684,40 @@ fn ends(line: &Line<'_>) -> Option<(NodeName, NodeName)> {
     Some((line.from.as_deref()?.parse().ok()?, line.to.as_deref()?.parse().ok()?))
 }
 
-fn new_message(sent: TimePoint, link: (NodeName, NodeName), kind: &str, body: &str) -> DrawnMessage {
+fn new_message(
+    sent: TimePoint,
+    link: (NodeName, NodeName),
+    kind: &str,
+    body: &str,
+    packet: Option<ShownPacket>,
+) -> DrawnMessage {
     let (from, to) = link;
-    let (kind, body) = (kind.to_owned(), body.to_owned());
-    DrawnMessage { from, to, kind, body, sent, step: None, fate: Fate::Open, ended: None, marks: Vec::new() }
+    let kind = kind.to_owned();
+    let ShownPacket { body, word } = packet.unwrap_or_else(|| ShownPacket { body: body.to_owned(), word: None });
+    DrawnMessage { from, to, kind, word, body, sent, step: None, fate: Fate::Open, ended: None, marks: Vec::new() }
 }
 
 /// Operations.
 impl Reader {
     /// Adds an operation, and returns its index.
-    fn begin_operation(&mut self, begun: TimePoint, client: NodeName, request: DrawnRequest) -> usize {
+    fn begin_operation(
+        &mut self,
+        begun: TimePoint,
+        client: NodeName,
+        request: DrawnRequest,
+        purpose: Purpose,
+    ) -> usize {
         self.nodes.insert(client);
+        let text = request.to_string();
+        if purpose == Purpose::Retry {
+            self.supersede(client, &text);
+        }
         let (answer, outcome, judgement) = (NO_ANSWER.to_owned(), TimedOutcome::Unknown, Judgement::Unjudged);
         let index = self.diagram.operations.len();
         self.diagram.operations.push(DrawnOperation {
             client,
             server: None,
-            text: request.to_string(),
+            text,
             request,
             begun,
             ended: None,
@@ -676,15 +726,26 @@ impl Reader {
             answer,
             outcome,
             judgement,
+            is_auxiliary: purpose == Purpose::Probe,
+            last_request: None,
         });
         self.begun_by_command.push(index);
         index
     }
 
+    /// Marks the attempt that an `expect` now repeats. Only the last attempt stands for the line of the script.
+    fn supersede(&mut self, client: NodeName, text: &str) {
+        let mut earlier = self.diagram.operations.iter_mut().rev();
+        if let Some(attempt) = earlier.find(|operation| operation.client == client && operation.text == text) {
+            attempt.is_auxiliary = true;
+        }
+    }
+
     fn complete(&mut self, moment: TimePoint, client: NodeName, line: &Line<'_>) -> serde_json::Result<()> {
         let (Some(number), Some(answer)) = (self.operations.remove(&client), line.answer) else { return Ok(()) };
         let operation = &mut self.diagram.operations[number];
-        (operation.ended, operation.server) = (Some(moment), line.server);
+        operation.ended = Some(moment);
+        operation.server = line.server.filter(|_| !line.server_assumed);
         if kind_of(answer.get())? == "error" {
             let ErrorBody { code, text, .. } = serde_json::from_str(answer.get())?;
             operation.outcome = outcome_of_error(Some(code));

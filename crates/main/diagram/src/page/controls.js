@@ -4,6 +4,7 @@
 // Puts the cursor to a moment. The address follows, after a while: browsers allow few changes in a second.
 let addressTimer;
 function moveCursor(moment) {
+  unfoldEvent(moment.event);
   view.cursor = moment;
   showServers();
   redraw();
@@ -29,6 +30,9 @@ function addressed() {
 
 // Chooses an item, or nothing. The cursor goes to where it begins, unless another moment is given.
 function choose(item, event) {
+  if (item !== undefined) revealProbe(item);
+  // A message may arrive in view, and yet be hidden with the fold in which it was sent.
+  if (item !== undefined && kindOf(item) === A_MESSAGE) unfoldEvent(eventOf(item));
   view.chosen = item;
   view.relatives = item === undefined ? new Set() : relativesOf(item);
   showChosen();
@@ -55,10 +59,10 @@ function showNodeOf(item) {
   if (lane < area.top + area.lane || lane > area.bottom - area.lane) view.shift += lane - (area.top + area.bottom) / 2;
 }
 
-// Shows the events from `first` to `last` with some before them, or the last of them if an event would get fewer than `least` pixels.
-function frameEvents(first, last, least = LEAST_UNIT) {
+// Shows the events from `first` to `last` with some before them, or the last of them if they do not fit.
+function frameEvents(first, last) {
   const length = area.end - area.start;
-  view.unit = Math.max(least, Math.min(2.5 * LEAST_UNIT, (0.6 * length) / (view.scale[last] - view.scale[first])));
+  view.unit = Math.max(LEAST_UNIT, Math.min(2.5 * LEAST_UNIT, (0.6 * length) / (view.scale[last] - view.scale[first])));
   if (view.isTrueTime) view.unit = (0.3 * length) / Math.max(1, view.scale[last] - view.scale[first]);
   zoom(1);
   moveTo(view.scale[last] - (0.75 * length) / view.unit);
@@ -84,6 +88,7 @@ function zoom(factor, pixel = (area.start + area.end) / 2) {
 }
 
 function showAll() {
+  if (view.folds.length > 0) setFolds([]);
   view.unit = 0;
   zoom(1);
   moveTo(0);
@@ -108,7 +113,7 @@ function showFirstView() {
   zoomToFit();
   const { from, to, why } = run.view;
   if (moment) frameEvents(moment.event, moment.event);
-  else if (why !== null) goToFinding({ operation: why });
+  else if (why !== null) frameOperation(why);
   else if (from > 0 || to !== null) showTimes(from, to ?? run.end);
   else if (run.findings.length > 0) goToFinding(run.findings[0]);
   else view.cursor = momentAt(Math.min(view.scale[run.last], view.from + (0.8 * (area.end - area.start)) / view.unit));
@@ -189,7 +194,7 @@ function itemAt(time, across) {
   }
   const [from, to] = [first, last].map((event) => firstAtLeast(view.items, itemOf(event, 0, 0)));
   for (const item of view.items.subarray(from, to)) {
-    if (kindOf(item) !== A_STEP || view.isDense) continue;
+    if (kindOf(item) !== A_STEP || view.isDense || view.isFolded[eventOf(item)]) continue;
     offer(Math.hypot(alongEvent(eventOf(item)) - time, area.lanes[run.steps[placeOf(item)][NODE]] - across) - 1, item);
   }
   for (const item of diskItemsBetween(first, last)) {
@@ -200,7 +205,7 @@ function itemAt(time, across) {
   for (let place = start; place < end && best.item === undefined; place++) {
     const [client, , , begun, , done] = run.operations[place];
     const below = across - area.lanes[client];
-    if (below < 3 || below > Math.min(22, area.lane * 0.58 + 2) || time < alongEvent(begun) || (done >= 0 && time > alongEvent(done))) continue;
+    if (isHiddenOperation(place) || below < 3 || below > Math.min(22, area.lane * 0.58 + 2) || time < alongEvent(begun) || (done >= 0 && time > alongEvent(done))) continue;
     offer(0, operationItem(place));
   }
   return best;
@@ -259,6 +264,8 @@ function listenToPointers() {
     const point = pointers.get(event.pointerId);
     pointers.delete(event.pointerId);
     if (!point || moved >= 5 || event.type !== "pointerup") return;
+    const fold = point[1] >= area.top ? foldAtPixel(point[0]) : undefined;
+    if (fold) return unfold(fold);
     const { item, event: at } = itemAt(...point);
     if (item !== undefined) return choose(item, at);
     choose(undefined);
@@ -473,10 +480,11 @@ function summarize() {
       lost += run.fate[place] === LOST ? 1 : 0;
     }
   });
-  const answers = run.operations.filter((operation) => operation[IS_KNOWN]).length;
+  const ofScript = run.operations.filter((operation) => !operation[IS_AUXILIARY]);
+  const answers = ofScript.filter((operation) => operation[IS_KNOWN]).length;
   const messages = [counted(sent, "message"), `${lost.toLocaleString("en")} lost`];
   if (beats > 0) messages.push(counted(beats, "heartbeat"));
-  const operations = [counted(run.operations.length, "operation"), `${answers.toLocaleString("en")} answered`];
+  const operations = [counted(ofScript.length, "operation"), `${answers.toLocaleString("en")} answered`];
   const hidden = view.hiddenNodes.size > 0 ? [`${counted(view.hiddenNodes.size, "node")} initially hidden`] : [];
   byId("summary").textContent = [...messages, ...operations, seconds(run.end), ...hidden].join(", ");
   byId("missing").hidden = run.missing === null;
@@ -487,6 +495,7 @@ async function start() {
   readRun(await loadData());
   makeFilters();
   makeDiskFilter();
+  makeProbeFilter();
   summarize();
   showEvidence();
   makeLogPanel();

@@ -1,8 +1,8 @@
 "use strict";
 // Shows a run: what went wrong, who said what to whom, what was lost, and what each server held. The data stand at the end of
 // the page, as `page.rs` describes them. The files of this script, in reading order: `data.js`, `states.js` (what servers
-// held), `scale.js`, `drawing.js`, `faults.js`, `text.js`, `transactions.js`, `labels.js`, `disks.js`, `log.js`, `cycles.js`,
-// `losses.js`, `verdict.js` and `controls.js`.
+// held), `reads.js`, `probes.js`, `scale.js`, `folds.js`, `drawing.js`, `faults.js`, `text.js`, `transactions.js`, `labels.js`,
+// `disks.js`, `log.js`, `cycles.js`, `losses.js`, `verdict.js` and `controls.js`.
 //
 // 1. What users wrote reaches the page as text only, with what cannot be seen as escapes.
 // 2. Everything is found by the number of its event; times may be equal, these are not.
@@ -14,10 +14,10 @@
 
 // The fields of the rows, by their places.
 const FROM = 0, TO = 1, TYPE = 2, BODY = 3, SENT_AT = 4, SENT = 5, ENDED_AT = 6, ENDED = 7;
-const FATE = 8, REASON = 9, MARKS = 10, SENDER = 11;
+const FATE = 8, REASON = 9, MARKS = 10, SENDER = 11, PORT = 12;
 const EVENT = 0, AT = 1, NODE = 2, WHAT = 3, TEXT = 4, CAUSE = 5, CAUSE_PLACE = 6, CHANGES = 7, LOG = 8;
 const CLIENT = 0, OPERATION = 1, BEGUN_AT = 2, BEGUN = 3, DONE_AT = 4, DONE = 5, ANSWER = 6, IS_KNOWN = 7, JUDGEMENT = 8, BRIEF = 9;
-const SERVER = 10;
+const SERVER = 10, IS_AUXILIARY = 11, LAST_REQUEST = 12;
 // The marks and classes of operations, by their judgement.
 const JUDGEMENT_SIGNS = ["", "✓ ", "✗ "], JUDGEMENT_CLASSES = ["", "right", "wrong"], WRONG = 2;
 const FAULT_BEGUN_AT = 0, FAULT_BEGUN = 1, FAULT_ENDED_AT = 2, FAULT_ENDED = 3;
@@ -85,6 +85,7 @@ function readRun(data) {
   readLog();
   readLinks();
   readNamedOperations();
+  readProbes();
   readDiskCalls();
   readHistories();
 }
@@ -137,7 +138,7 @@ function valuesOf(body, most = Infinity) {
   const tokens = /("(?:[^"\\]|\\.)*"|[^\s{}[\],:"]+)(\s*:)?|([{}[\]])/g, seen = new Set();
   let text = "", name = "", depth = 0, skipped; // `skipped` is the depth of the field that is being left out
   for (let match; text.length <= most && (match = tokens.exec(body)); ) {
-    const [, token, isName, bracket] = match, word = token?.[0] === '"' ? token.slice(1, -1) : token;
+    const [, token, isName, bracket] = match, word = token?.[0] === '"' ? token.slice(1, -1).replace(/\\(["\\])/g, "$1") : token;
     if (bracket) depth += "{[".includes(bracket) ? 1 : -1;
     if (skipped !== undefined) skipped = depth === skipped && !isName ? undefined : skipped;
     else if (isName && (run.bookkeeping.includes(word) || seen.has(word))) skipped = depth;

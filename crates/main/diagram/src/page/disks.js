@@ -95,6 +95,7 @@ function drawDiskCalls(first, last) {
   const looks = [colours.faint, colours.wait, colours.loss].map((colour) => ({ colour, path: new Path2D(), drawn: [] }));
   const labelled = [];
   for (const item of diskItemsBetween(first, last)) {
+    if (view.isFolded[eventOf(item)]) continue;
     const call = run.diskCalls[placeOf(item)], [time, across] = diskPoint(item);
     const look = looks[call[LOST_IN] >= 0 ? 2 : call[IS_ORDINARY] ? 0 : 1];
     if (time < look.drawn[call[NODE]] + 1) continue;

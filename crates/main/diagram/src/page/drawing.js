@@ -57,11 +57,15 @@ function setAxes() {
   else context.setTransform(ratio, 0, 0, ratio, 0, 0);
 }
 
-// Writes text that is read from left to right however time goes. The place is its left end, in the middle of its line.
+// Writes text that is read from left to right however time goes. The place is its left end, in the middle of its line. A text
+// that would cover another one is left out, so the more important ones are written first.
 function write(text, [time, across], colour, room = Infinity, ground = undefined) {
   const ratio = pixelRatio();
   const [x, y] = view.isDown ? [across, time] : [time, across];
   const shown = shortened(text, room);
+  const box = [x, y - 6, x + context.measureText(shown).width, y + 6];
+  if (shown === "" || !isApart(box, view.texts)) return;
+  view.texts.push(box);
   context.save();
   context.setTransform(ratio, 0, 0, ratio, 0, 0);
   if (ground) {
@@ -95,6 +99,7 @@ function draw() {
   const far = Math.max(canvas.width, canvas.height);
   context.fillRect(0, 0, far, far);
   const first = eventBefore(positionAt(area.start)), last = Math.min(run.last, eventBefore(positionAt(area.end)) + 1);
+  Object.assign(view, { labels: [], texts: [] });
   context.save();
   context.beginPath();
   context.rect(area.start - 4, area.top, area.end - area.start + 14, area.bottom - area.top);
@@ -103,17 +108,19 @@ function draw() {
   drawLives(first, last);
   const messages = findMessages(first, last);
   if (view.isDense) drawCounts(first, last);
-  Object.assign(view, { labels: [], barLabels: [] });
   drawMessages(view.visible);
-  for (const bar of drawOperations(first, last)) labelNamedOperation(...bar);
-  // The label of a named operation may cover that of another bar, and the label of a message may not.
-  view.labels.push(...view.barLabels);
+  drawFolds();
+  const bars = drawOperations(first, last);
+  for (const bar of bars.filter(([place]) => isNamed(place))) labelNamedOperation(...bar);
   drawLifeEvents(first, last);
+  for (const bar of bars.filter(([place]) => !isNamed(place))) labelOperation(...bar);
   drawDiskCalls(first, last);
-  drawLabels(view.visible);
   context.restore();
-  drawScript(first, last);
+  // The texts of nodes that are out of sight were clipped, and take no room from the script.
+  view.texts = view.texts.filter((box) => box[view.isDown ? 2 : 3] > area.top);
   drawFaultBars(first, last);
+  drawScript(first, last);
+  drawLabels(view.visible);
   drawNames();
   drawCursor();
   drawOverview();
@@ -174,20 +181,22 @@ function stroke(points) {
 }
 
 // A bar for each operation, with its answer. Its colour and mark say whether a check found the answer right or wrong. Returns the
-// bars of the operations that findings name, which still lack their labels.
+// bars, which still lack their labels.
 function drawOperations(first, last) {
   const [start, end] = between(run.operationReach, first, last);
-  const drawn = new Float32Array(run.nodes.length).fill(-Infinity), named = [];
+  const drawn = new Float32Array(run.nodes.length).fill(-Infinity), named = [], others = [];
   for (let place = start; place < end; place++) {
     const [client, , , begun, , done] = run.operations[place];
     const [from, to] = [Math.max(area.start - 4, alongEvent(begun)), done < 0 ? area.end + 10 : alongEvent(done)];
     if (Number.isNaN(area.lanes[client]) || to < area.start - 4 || from > area.end + 10) continue;
     // These are drawn last, and however little room they have.
     if (isNamed(place)) named.push([place, from, Math.max(to, from + 4)]);
-    else if (to >= drawn[client] + 0.7) drawOperation(place, from, (drawn[client] = to));
+    else if (isHiddenOperation(place) || (view.isFolded[begun] && view.isFolded[done])) continue;
+    else if (to >= drawn[client] + 0.7) others.push([place, from, (drawn[client] = to)]);
   }
-  named.forEach((bar) => drawOperation(...bar));
-  return named;
+  const bars = [...others, ...named];
+  bars.forEach((bar) => drawOperation(...bar));
+  return bars;
 }
 
 // The distance of the bar of an operation from the line of its client, and its thickness.
@@ -212,13 +221,18 @@ function drawOperation(place, from, to) {
   context.setLineDash([]);
   if (isMarked) {
     view.labels.push(view.isDown ? [lane + bar, from, lane + bar + depth, to] : [from, lane + bar, to, lane + bar + depth]);
-  } else if (view.isDown && !view.isDense) {
+  }
+  context.globalAlpha = 1;
+}
+
+function labelOperation(place, from, to) {
+  const lane = area.lanes[run.operations[place][CLIENT]], [bar, depth] = barOf();
+  context.globalAlpha = isFaded(operationItem(place)) ? 0.6 : 1;
+  if (view.isDown && !view.isDense) {
     const lines = operationLabel(place).split(" ").slice(0, Math.floor((to - from) / LINE));
     lines.forEach((word, line) => write(word, [from + LINE * (line + 0.5), lane + 12], colours.ink, area.lane * 0.7 - 14));
   } else if (to - from > 30 && !view.isDense && depth > 10) {
-    const text = operationLabel(place), width = context.measureText(text).width;
-    write(text, [from + 4, lane + bar + depth / 2], colours.ink, to - from - 8);
-    view.barLabels.push([from, lane + bar, Math.min(to, from + width + 4), lane + bar + depth]);
+    write(operationLabel(place), [from + 4, lane + bar + depth / 2], colours.ink, to - from - 8);
   }
   context.globalAlpha = 1;
 }
@@ -311,7 +325,8 @@ function drawLosses(lost) {
 const MOST_LABELS = 120, LABEL_LETTERS = 26;
 
 // Whether a box on the screen covers no label.
-const isFree = (box) => view.labels.every((other) => box[0] > other[2] || box[2] < other[0] || box[1] > other[3] || box[3] < other[1]);
+const isFree = (box) => isApart(box, view.labels) && isApart(box, view.texts);
+const isApart = (box, others) => others.every((other) => box[0] > other[2] || box[2] < other[0] || box[1] > other[3] || box[3] < other[1]);
 
 // Writes a text at the first of these points where it covers no other label. Returns whether it was written.
 function writeLabel(text, points, colour, isForced = false) {
@@ -319,7 +334,8 @@ function writeLabel(text, points, colour, isForced = false) {
   for (const point of isForced ? points : besideLines(points, width)) {
     const [x, y] = view.isDown ? [point[1], point[0]] : point, box = [x - 3, y - 7, x + width + 3, y + 7];
     const isInside = x >= (view.isDown ? area.top : area.start - 4) && box[2] <= canvas.clientWidth;
-    if (!isForced && !(isInside && isFree(box))) continue;
+    const isOnAxis = view.isDown ? y > area.start : y > area.top + 6 && y < area.bottom - 6;
+    if (!isFree(box) || !(isForced || (isInside && isOnAxis))) continue;
     view.labels.push(box);
     write(text, point, colour, Infinity, colours.paper);
     return true;
@@ -343,7 +359,7 @@ function drawLabels(visible) {
   const written = new Map();
   for (const place of ranked.slice(0, 3 * MOST_LABELS)) {
     const [start, from, end, to] = endsOf(place), isLost = run.fate[place] === LOST;
-    const type = visibleText(run.types[run.type[place]]), text = type + visibleText(contentOf(type, run.messages[place][BODY], LABEL_LETTERS));
+    const type = visibleText(run.types[run.type[place]]), text = visibleText(messageInShort(place, LABEL_LETTERS));
     // A message to several nodes has one label, and one more for those that are lost.
     const name = `${isLost} ${text}`;
     if (view.labels.length > MOST_LABELS || Math.abs(written.get(name) - start) < 90) continue;
@@ -392,7 +408,7 @@ function drawLifeEvents(first, last) {
     const dots = new Path2D();
     for (let place = start; place < end; place++) {
       const step = run.steps[place], lane = area.lanes[step[NODE]];
-      if (Number.isNaN(lane) || (step[CHANGES] === null && step[LOG] === "")) continue;
+      if (Number.isNaN(lane) || view.isFolded[step[EVENT]] || isHiddenStep(place) || (step[CHANGES] === null && step[LOG] === "")) continue;
       dots.moveTo(alongEvent(step[EVENT]) + 3, lane);
       dots.arc(alongEvent(step[EVENT]), lane, 3, 0, 7);
     }
@@ -413,7 +429,8 @@ function drawLifeEvents(first, last) {
     if (time < written[node]) continue;
     written[node] = time + (view.isDown ? LINE : context.measureText(words).width + 8);
     if (view.isDown) writeRows(rowsBesideLine(words, lane), time + 12, colour);
-    else writeLabel(words, [[time + 4, lane - 12]], colour, true);
+    // The marks of disk calls stand right above the line.
+    else writeLabel(words, [[time + 4, lane - (run.diskCalls.length > 0 ? 18 : 12)], [time + 4, lane + 12]], colour, true);
   }
 }
 
@@ -425,6 +442,7 @@ function drawScript(first, last) {
   context.fillStyle = colours.faint;
   for (let place = firstAtLeast(run.noteEvent, first); place < run.notes.length && run.noteEvent[place] <= last; place++) {
     const kind = run.notes[place][NOTE_KIND], time = alongEvent(run.noteEvent[place]);
+    if (kind === COMMAND && view.isFolded[run.noteEvent[place]]) continue;
     const rank = kind >= WARNING ? 0 : run.isOperation[place] ? 2 : 1;
     // With time down, commands stand between the lines of nodes, where operations and findings would cover their bars.
     if ((kind !== COMMAND && kind < WARNING) || (view.isDown && rank !== 1) || time < area.start - 4 || time < drawn[rank] + 1) continue;
@@ -435,13 +453,14 @@ function drawScript(first, last) {
   const rows = view.isDown ? [[]] : [[], []];
   const room = 260;
   let unplaced = 0;
-  for (const [time, place] of places.flat()) {
+  for (const [tick, place] of places.flat()) {
     if (unplaced > 200) break;
     const [, , kind, text] = run.notes[place];
     // The verdict says what has failed.
     const words = kind > WARNING ? "✗ failed" : visibleText(text.split("\n")[0]);
     const label = view.isDown ? rowsBesideLine(words, firstLane()) : undefined;
     const length = label ? LINE * label.rows.length : Math.min(room, context.measureText(words).width) + 12;
+    const time = kind > WARNING ? Math.min(tick, area.end + 10 - length) : tick;
     const row = rows.findIndex((taken) => taken.every(([start, end]) => time + length <= start || time >= end));
     if (row < 0) {
       unplaced++;
@@ -528,8 +547,12 @@ function drawOverview() {
   pen.fillStyle = colours.loss;
   run.wrongEvents ??= run.done.filter((done, place) => done >= 0 && run.operations[place][JUDGEMENT] === WRONG);
   ticks(run.wrongEvents, colours.loss, 8, height - 17);
+  const crosses = [];
   for (const { wrongAt } of run.findings) {
-    pen.fillText("✗", Math.max(5, Math.min(width - 5, pixel(view.scale[wrongAt]))), height / 2);
+    const middle = Math.max(5, Math.min(width - 5, pixel(view.scale[wrongAt])));
+    if (crosses.some((other) => Math.abs(other - middle) < 10)) continue;
+    crosses.push(middle);
+    pen.fillText("✗", middle, height / 2);
   }
   const start = Math.max(1, pixel(view.from)), end = Math.min(width - 1, pixel(positionAt(area.end))), length = Math.max(16, end - start);
   pen.strokeStyle = colours.accent;

@@ -131,7 +131,8 @@ function faultBars() {
 function drawFaultBars(first, last) {
   const { top, depth } = faultBars();
   let written = area.start - 10, unnamed = 0;
-  for (const place of faultsBetween(first, last)) {
+  const shown = faultsBetween(first, last);
+  for (const [index, place] of shown.entries()) {
     const fault = run.faults[place], [start, end] = pixelsOf(fault), text = visibleText(fault.text);
     if (fault.row >= MOST_FAULT_ROWS) {
       unnamed++;
@@ -142,7 +143,10 @@ function drawFaultBars(first, last) {
     context.fillRect(start, across, end - start - 1, depth - 1);
     context.globalAlpha = 1;
     context.fillRect(start, across, 2, depth - 1);
-    if (!view.isDown) write(text, [start + 5, across + depth / 2], colours.ink, end - start - 8);
+    // The name of a short fault continues after its bar, up to the next fault in its row.
+    const next = shown.find((other, position) => position > index && run.faults[other].row === fault.row);
+    const limit = next === undefined ? area.end + 10 : pixelsOf(run.faults[next])[0];
+    if (!view.isDown) write(text, [start + 5, across + depth / 2], colours.ink, limit - start - 8);
     // With time down, the command at the beginning of a fault names it as long as that is in sight.
     else if (start < area.start && written + LINE < end) {
       const label = rowsBesideLine(text, firstLane());

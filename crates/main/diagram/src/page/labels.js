@@ -1,10 +1,10 @@
 
-// ---- Labels that are always written ---------------------------------------------------------------------------------------
+// ---- Labels that move or wrap ---------------------------------------------------------------------------------------------
 // Other labels are omitted where they do not fit. Those of the operations that a finding names, of faults and of commands move or
-// wrap instead, so that they cover neither a bar nor the line of a node.
+// wrap first, so that they cover neither a bar nor the line of a node.
 
-/* global CLIENT, JUDGEMENT, JUDGEMENT_SIGNS, LINE, WRONG, area, barOf, colours, context, isFree, nameInCycle, operationLabel, run,
-   shortened, view, write */
+/* global CLIENT, JUDGEMENT, JUDGEMENT_SIGNS, LINE, WRONG, area, barOf, colours, context, isApart, isFree, nameInCycle,
+   operationLabel, run, shortened, view, write */
 /* exported labelNamedOperation, rowsBesideLine, writeRows */
 
 // With time down: the narrowest gap between two lines into which a text is wrapped, and the most rows of that text.
@@ -34,6 +34,7 @@ function boxOfRows({ across, rows }, time) {
 // Writes rows on an opaque ground, and keeps other labels away from them.
 function writeRows(label, time, colour) {
   const box = boxOfRows(label, time), [x, y, width, height] = [box[0], box[1] - 1, box[2] - box[0], box[3] - box[1] + 2];
+  if (!isApart(box, view.texts)) return;
   context.fillStyle = colours.paper;
   context.fillRect(...(view.isDown ? [y, x, height, width] : [x, y, width, height]));
   label.rows.forEach((row, index) => write(row, [time + LINE * index, label.across], colour));

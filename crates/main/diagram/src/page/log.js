@@ -4,7 +4,8 @@
 // a line moves the cursor. Only a window of the lines is in the document, so a long log costs no layout time.
 
 /* global A_NOTE, JUDGEMENT, JUDGEMENT_CLASSES, COMMAND, LOG, NOTE_KIND, SERVER, byId, choose, counted, faultItem, firstAtLeast,
-   itemOf, make, nameOf, operationItem, patternOf, run, seconds, stepItem, view, visibleText, words, MOST_LINES_OF_TEXT */
+   isHiddenOperation, isHiddenStep, itemOf, make, nameOf, operationItem, patternOf, run, seconds, stepItem, view,
+   visibleText, words, MOST_LINES_OF_TEXT */
 /* exported followCursorInLog, makeLogPanel, readLog */
 
 // How many lines are in the document, and how near to its end the cursor may come before the window moves.
@@ -44,6 +45,8 @@ function itemOfLine(line) {
 function passesLogFilters(line) {
   const nodes = [line.node, isOperationLine(line) ? run.operations[line.index][SERVER] : -1].filter((node) => node >= 0);
   if (logView.hiddenKinds.has(LOG_KINDS[line.source])) return false;
+  if (isOperationLine(line) && isHiddenOperation(line.index)) return false;
+  if (line.source === "log" && isHiddenStep(line.index)) return false;
   if (nodes.length > 0 && nodes.every((node) => logView.hiddenNodes.has(node))) return false;
   const matches = ({ expression }) => expression.test(line.text) || (line.node >= 0 && expression.test(nameOf(line.node)));
   // Faults stay, because they explain the lines that match.

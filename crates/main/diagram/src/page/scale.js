@@ -15,12 +15,15 @@ const view = {
   showsEachDiskCall: false, diskItems: [], diskRuns: new Map(), // the calls of each run, by the first of them
   isDense: false, visible: [], // are there too many to draw each, and which are drawn
   labels: [], // the boxes of the texts that are drawn between the lines of nodes
-  barLabels: [], // the boxes of the texts in the bars of operations
+  texts: [], // the boxes of all texts that are drawn
+  showsProbes: false,
+  folds: [], isFolded: new Uint8Array(0), // the stretches that are folded, and which events are in them
 };
 
 // A heartbeat that the network has held, copied or reordered is seldom and often the cause, so it is not hidden with the others.
 const isUnusual = (place) => run.marks[place] !== 0 && isHeartbeat(run.types[run.type[place]]) && run.view.types.length === 0;
 const isHidden = (place) =>
+  (run.isProbeMessage[place] === 1 && !view.showsProbes) ||
   (view.hiddenTypes.has(run.type[place]) && !isUnusual(place)) || view.hiddenNodes.has(run.from[place]) || view.hiddenNodes.has(run.to[place]);
 
 // Is a step worth a mark of its own? One that a message caused is told with the message.
@@ -53,7 +56,7 @@ function layOut() {
     give(step[EVENT], 0.4);
   });
   operations.forEach((operation, place) => {
-    if (view.hiddenNodes.has(operation[CLIENT])) return;
+    if (view.hiddenNodes.has(operation[CLIENT]) || isHiddenOperation(place)) return;
     items.push(operationItem(place));
     give(operation[BEGUN], 0.4);
     give(operation[DONE], 0.4);
@@ -68,6 +71,7 @@ function layOut() {
     items.push(item);
     give(eventOf(item), run.diskCalls[placeOf(item)][IS_ORDINARY] ? 0.4 : 0.7);
   }
+  applyFolds(room);
   view.items = new Float64Array(items).sort();
   view.scale = new Float64Array(last + 1);
   room[last] = 1;
@@ -76,7 +80,7 @@ function layOut() {
     if (view.isTrueTime) view.scale[event] = timeOf[event] / 1000;
     else if (room[event] > 0) {
       const idle = timeOf[event] - timeOf[before];
-      const [start, length] = [view.scale[before], room[event] + Math.log10(1 + idle / 200)];
+      const [start, length] = [view.scale[before], view.isFolded[event - 1] ? FOLD_LENGTH : room[event] + Math.log10(1 + idle / 200)];
       // What is not shown stands between, by its time.
       for (let hidden = before + 1; hidden < event; hidden++) {
         view.scale[hidden] = start + (idle > 0 ? (length * (timeOf[hidden] - timeOf[before])) / idle : 0);

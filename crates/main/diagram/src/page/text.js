@@ -75,6 +75,12 @@ function operationInShort(place, key) {
   return `${clipped(request, 80)} → ${clipped(answer, 40)}`;
 }
 
+// The type of a message and about `most` characters of what it says. A text that begins with its type does not repeat it.
+function messageInShort(place, most) {
+  const message = run.messages[place], type = run.types[message[TYPE]], content = contentOf(type, message[BODY], most);
+  return message[PORT] !== "" && content.startsWith(` ${type}`) ? content.slice(1) : type + content;
+}
+
 // One line about an item.
 function sentence(item) {
   const place = placeOf(item);
@@ -83,8 +89,8 @@ function sentence(item) {
       const [from, to, type, body, , , , , fate, reason] = run.messages[place];
       const end = fate === LOST ? `, lost: ${reason}` : fate === OPEN ? ", still in flight at the end" : "";
       // A packet without data is shown only if it was lost. It would have opened, closed or confirmed.
-      const values = body === "{}" ? " (connection setup, teardown or acknowledgment)" : contentOf(run.types[type], body, 40);
-      return `${nameOf(from)} → ${nameOf(to)} ${run.types[type]}${values}${end}`;
+      const text = body === "{}" ? `${run.types[type]} (connection setup, teardown or acknowledgment)` : messageInShort(place, 40);
+      return `${nameOf(from)} → ${nameOf(to)} ${text}${end}`;
     }
     case AN_OPERATION: {
       const [client, text, , , , , answer, , judgement, brief] = run.operations[place];
@@ -130,6 +136,7 @@ function describe(item) {
     const [, , , body, sentAt, , endedAt, , fate, , marks] = run.messages[place];
     const end = fate === OPEN ? "" : `, ${fate === LOST ? "lost" : "arrived"} at ${seconds(endedAt)}`;
     line(`sent at ${seconds(sentAt)}${end}`);
+    if (run.messages[place][PORT] !== "") line(run.messages[place][PORT]);
     const names = MARK_NAMES.filter((_, bit) => marks & (1 << bit));
     if (names.length > 0) line(names.join(", "));
     if (run.receipt[place] >= 0) tellStep(run.receipt[place]);
@@ -239,13 +246,14 @@ function showServer(node, event, marked) {
   }
   const hasStore = history.keys.size > 0 || history.length.events.length > 0 || history.store.events.length > 0;
   if (!hasStore && head.length === 1) head.push(words("running", "faint"));
-  if (!hasStore) return run.parts.size > 0 ? server(showParts(history, event, marked)) : server();
-  const element = server(showParts(history, event, marked, known("length")?.value));
+  const element = hasStore || run.parts.size > 0 ? server(showParts(history, event, marked, known("length")?.value)) : server();
   const putStore = () => {
-    element.querySelector(".store")?.remove();
-    element.firstChild.append(showStore(history, event, marked, element.open ? MOST_KEYS : MOST_KEYS_AT_FIRST));
+    for (const old of element.querySelectorAll(".store, .read")) old.remove();
+    if (hasStore) element.firstChild.append(showStore(history, event, marked, element.open ? MOST_KEYS : MOST_KEYS_AT_FIRST));
+    else element.firstChild.append(...showReads(node, event, element.open));
   };
   putStore();
+  element.classList.toggle("was-read", element.querySelector(".read") !== null);
   element.addEventListener("toggle", () => {
     if (element.open) openServers.add(node);
     else openServers.delete(node);

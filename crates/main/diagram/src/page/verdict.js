@@ -13,11 +13,11 @@ function operationOf(event) {
 const operationsOf = (events = []) => events.flatMap((event) => operationOf(event) ?? []);
 const endOf = (place) => (run.done[place] < 0 ? run.begun[place] : run.done[place]);
 
-// The operations that the main problem of a finding names: the wrong answers, and what they contradict.
-function namedOperations({ problems, main }) {
-  const problem = problems?.[main] ?? {};
+// The operations that the main problem of a finding names: the wrong answers, and what they contradict. Related writes follow.
+function namedOperations({ problems, main, writes }) {
+  const problem = problems[main];
   // The final reads of a set come long after the loss.
-  return problem.exhibit?.kind === "elements" ? [] : operationsOf([...(problem.wrong ?? []), ...(problem.witnesses ?? [])]);
+  return problem.exhibit?.kind === "elements" ? [] : [...operationsOf([...(problem.wrong ?? []), ...(problem.witnesses ?? [])]), ...writes];
 }
 
 // Finds the operations that stand out in the diagram, and names the transactions of all cycles, in the order of their beginnings.
@@ -32,19 +32,44 @@ function readNamedOperations() {
 const isNamed = (place) => run.operations[place][JUDGEMENT] === WRONG || run.named.has(place);
 const nameInCycle = (place) => (run.cycleNames.has(run.begun[place]) ? `${run.cycleNames.get(run.begun[place])} ` : "");
 
-// Chooses the operation that a finding is about, or else the finding itself. All operations that it names come into sight, even if
-// the messages between them can then not be told apart.
+// Chooses the operation that a finding is about, or else the finding itself. Its landmarks come into sight.
 function goToFinding(finding) {
-  const place = finding.operation, named = namedOperations(finding);
+  const place = finding.operation;
   if (place === null) choose(itemOf(finding.event, A_NOTE, firstAtLeast(run.noteEvent, finding.event)), finding.wrongAt);
   else choose(operationItem(place), endOf(place));
-  if (named.length > 1) frameEvents(Math.min(...named.map((one) => run.begun[one])), view.cursor.event, 0);
-  else frameEvents(place === null ? finding.wrongAt : run.begun[place], view.cursor.event);
+  frameLandmarks(landmarksOf(finding));
+}
+
+// The events that tell the story of a finding: its operations, the faults since the first of them, and the first losses of both.
+// Without such a fault it is the last one before, and without operations those that began during the faults.
+function landmarksOf(finding) {
+  const operations = [...namedOperations(finding), ...(finding.operation === null ? [] : [finding.operation])];
+  const first = Math.min(finding.wrongAt - 1, ...operations.map((place) => run.begun[place]));
+  // An element is lost after it was added.
+  const last = finding.problems[finding.main].exhibit?.kind === "elements" ? finding.event : finding.wrongAt;
+  const during = faultsBetween(first, last).slice(0, MOST_CAUSES);
+  const faults = (during.length > 0 ? during : faultsBetween(0, first).slice(-1)).map((place) => run.faults[place]);
+  if (operations.length === 0) {
+    const isDuringFault = (place) => faults.some((fault) => fault.first <= run.begun[place] && run.begun[place] < Math.min(fault.last, last));
+    operations.push(...[...run.operations.keys()].filter((place) => !isProbe(place) && isDuringFault(place)).slice(0, MOST_CAUSES / 2));
+  }
+  const losses = [...operations.map((place) => run.losses[place] ?? []), ...faults.map(lossesOf)].flatMap((lost) => lost.slice(0, 1));
+  const hasEnded = (fault) => fault.last < last && run.timeOf[fault.last] > run.timeOf[fault.first];
+  return [
+    finding.wrongAt,
+    ...operations.flatMap((place) => [run.begun[place], endOf(place)]),
+    ...losses.map((place) => run.sent[place]).filter((event) => event < last),
+    ...faults.flatMap((fault) => (hasEnded(fault) ? [fault.first, fault.last] : [fault.first])),
+  ];
+}
+
+function frameOperation(place) {
+  choose(operationItem(place), endOf(place));
+  frameEvents(run.begun[place], endOf(place));
 }
 
 function goToOperation(place) {
-  choose(operationItem(place), endOf(place));
-  frameEvents(run.begun[place], endOf(place));
+  frameOperation(place);
   revealDiagram();
 }
 
@@ -125,7 +150,9 @@ function causesOf(problem, finding) {
   // A read that surprises an expectation may be legal.
   const relation = kind === "expectation" ? "last acknowledged write" : "misses";
   row(kind === "elements" || wrong.length === 0 ? "written by" : relation, ...missed.map((place) => operationLink(place)));
-  const named = [...wrong, ...missed];
+  const writes = problem === finding.problems[finding.main] ? finding.writes : [];
+  row(finding.read === null ? "last writes" : "written by", ...writes.map((place) => operationLink(place)));
+  const named = [...wrong, ...missed, ...writes];
   const last = wrong.length > 0 ? Math.max(...wrong.map(endOf)) : missed.length > 0 ? finding.event : finding.wrongAt;
   const first = Math.min(last - 1, ...named.map((place) => run.begun[place]));
   const faultLink = (place) => link(faultItem(place), visibleText(sentence(faultItem(place))));
@@ -135,10 +162,11 @@ function causesOf(problem, finding) {
   const atNodes = run.steps.flatMap((step, place) => (step[WHAT] === "fault" ? [stepItem(place)] : []))
     .filter((item) => eventOf(item) <= last && !periodEdges.has(eventOf(item)));
   const none = run.faults.length + atNodes.length === 0 ? "none: the run has no recorded fault" : "none";
-  row(kind === "elements" ? "faults since" : "faults at that time", ...(during.length > 0 ? during.slice(0, MOST_CAUSES).map(faultLink) : [none]));
+  row(kind === "elements" || writes.length > 0 ? "faults since" : "faults at that time", ...(during.length > 0 ? during.slice(0, MOST_CAUSES).map(faultLink) : [none]));
   row("earlier faults", ...before.slice(-MOST_CAUSES / 2).map(faultLink));
   row("at nodes", ...atNodes.slice(-MOST_CAUSES / 2).map((item) => link(item, visibleText(sentence(item)))));
-  let lost = missed.flatMap((place) => run.losses[place] ?? []), since = Math.min(...missed.map((place) => run.begun[place]));
+  const carried = [...missed, ...writes];
+  let lost = carried.flatMap((place) => run.losses[place] ?? []), since = Math.min(...carried.map((place) => run.begun[place]));
   // Binary packets do not show which write they carry.
   if (lost.length === 0 && (missed.length === 0 || kind === "expectation")) [lost, since] = [wrong.flatMap((place) => run.pasts[place]?.lost ?? []), 0];
   row("lost messages", ...lossLinks(lost, since, last));
@@ -194,7 +222,8 @@ function showFinding(finding) {
   const explanation = sentences.length === 0 ? [] : [make("ul", { class: "explanation" }, ...sentences)];
   // A figure shows more than sentences do, but the links of an expectation only add to them.
   const hasFigure = ["register", "elements", "cycle"].includes(main.exhibit?.kind), problem = showProblem(main, finding);
-  return [...(hasFigure ? [...problem, ...explanation] : [...explanation, ...problem]), ...parts, ...text];
+  const difference = finding.read === null ? [] : differenceFigure(run.reads[finding.read]);
+  return [...difference, ...(hasFigure ? [...problem, ...explanation] : [...explanation, ...problem]), ...parts, ...text];
 }
 
 function showEvidence() {
