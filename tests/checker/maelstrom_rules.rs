@@ -58,7 +58,7 @@ fn a_dead_or_paused_server_owes_no_echo() {
 fn no_fault_excuses_a_kind_of_request_that_never_succeeds() {
     let start = "run \"python3 -S tests/maelstrom/rules.py lin-kv slow\"\nnodes 1\n";
     for fault in ["delay * * 10ms", "pause n0\nresume n0"] {
-        let script = format!("{start}{fault}\nworkload lin-kv rate=30 time=5s clients=2\n");
+        let script = format!("{start}{fault}\nworkload lin-kv rate=30 time=5s clients=2 timeout=1s\n");
         let printed = golden(&Run::start(&[], script.as_str()).end());
         assert!(printed.starts_with("exit code: 5\n") && printed.contains("no `write` succeeded"), "{printed}");
     }

@@ -280,7 +280,7 @@ fn a_command_that_misses_the_loss_of_all_data_is_a_warning() {
     let project = |check| project_with(&format!("{START}{load}{}", ENDING.replace("true", check)));
     assert_says(&run_crashes(&project("true"), &["--calls", "1", "--deny-warnings"]), 1, BLIND);
     let sound = project("sh -c 'test ! -L /tmp/saved || test -s /tmp/saved'");
-    assert_says(&run_crashes(&sound, &["--calls", "1", "--deny-warnings"]), 0, "failed: 0");
+    assert_says(&run_crashes(&sound, &["--calls", "1", "--deny-warnings"]), 0, "no failure found");
 }
 
 #[needs(python3, ptrace)]
@@ -309,7 +309,11 @@ fn a_script_that_fails_at_a_point_that_is_not_selected_fails_the_sweep() {
 #[test]
 fn a_line_that_an_early_crash_makes_miss_leaves_its_point_decided() {
     let lines = "pause s1\nresume s1\nmay crash s1\nrestart s1\nexec s1 \"ls {data}\"\n";
-    assert_says(&run_crashes(&project_with(&format!("{START}{LOAD}{lines}")), &["--calls", "1"]), 0, "failed: 0\n");
+    assert_says(
+        &run_crashes(&project_with(&format!("{START}{LOAD}{lines}")), &["--calls", "1"]),
+        0,
+        "no failure found",
+    );
 }
 
 #[needs(ptrace)]

@@ -27,7 +27,7 @@ fn each_kind_of_result_is_explained() {
         (RAFT, "delay all all 2s lookahead=off; wait 5s; expect get c1 x == 1"),
         (RAFT, "kill s1; restart s1; ! put c1 x 2; must cas c1 x 5 6; expect get c1 x == 1; expect get c1 y == 1"),
         (GOSSIP, "partition s1 c1 | s2 s3 c2; put c1 y 1; expect get c2 y == 1; put c2 y 2; expect get c1 y == 2"),
-        (GOSSIP, "crash s1; restart s1; expect get c1 x == 1"),
+        (GOSSIP, "crash s1; joinServer s1; expect get c1 x == 1"),
         (GOSSIP, "cut c1 s1; must get c1 x"),
         (GOSSIP, "cut c1 s1; async a = get c1 x; expect answered a within 1s; heal"),
         (GOSSIP, "cut s1 -> c1; put c1 x 2; heal; stabilize; cut s1 s2; cut s1 s3; put c1 x 3; expect get c2 x == 3"),

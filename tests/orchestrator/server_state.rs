@@ -47,8 +47,8 @@ fn expectations_fail_on_wrong_or_unknown_state() {
             ("expect chain all length > 1", 1, "s3 has 1 block"),
             ("isolate old\nput c1 a 2\nexpect store all a != 1", 1, "has `1`"),
             ("isolate old\nput c1 a 2\nexpect chain leader prefix-of old", 1, "not a prefix"),
-            ("expect store s1 a != \"1\"", 5, "punctuation"),
-            ("expect store s1 \"a\" != 1", 5, "punctuation"),
+            ("expect store s1 a != '1'", 5, "punctuation"),
+            ("expect store s1 'a' != 1", 5, "punctuation"),
             ("kill old\nlet old = leader\nwait 2s\nexpect leader != old", 5, "names no server"),
         ],
     );

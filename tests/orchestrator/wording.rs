@@ -64,12 +64,12 @@ fn client_without_a_server_gets_a_reconnect_hint() {
     const RESTART: &str = "`restart s2`, then `joinClient c7 s2`";
     let servers = "joinServer s1\njoinServer s2\n";
     for (faults, advice) in [
-        ("joinClient c7 s2\nkill s2\nrestart s2", JOIN),
-        ("joinClient c7 s2\nkill s2", RESTART),
-        ("joinClient c7 s2\nkill s2\nrestart s2\npause s2", "`resume s2`, then `joinClient c7 s2`"),
+        ("joinClient c7 s2\nkill s2\njoinServer s2", JOIN),
+        ("joinClient c7 s2\nkill s2", "`restart s2`"),
+        ("joinClient c7 s2\nkill s2\njoinServer s2\npause s2", "`resume s2`, then `joinClient c7 s2`"),
         ("joinClient c7 s2\nbreakConnection c7 s2", JOIN),
-        ("joinClient c7 s2\ncut c7 s2\nkill s2\nrestart s2", JOIN),
-        ("joinClient c7 s2\npartition s1 c7 | s2\nkill s2\nrestart s2", JOIN),
+        ("joinClient c7 s2\ncut c7 s2\nkill s2\njoinServer s2", JOIN),
+        ("joinClient c7 s2\npartition s1 c7 | s2\nkill s2\njoinServer s2", JOIN),
         ("joinClient c7 s1\njoinClient c7 s2\nleave c7", JOIN),
         ("kill s2\njoinClient c7 s2", RESTART),
     ] {

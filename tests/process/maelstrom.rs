@@ -75,7 +75,7 @@ fn javascript_promises_are_supported() {
 #[test]
 fn files_stay_when_a_server_is_killed() {
     let script = "run \"python3 tests/maelstrom/files.py\"\ncluster servers=1 clients=1\nput c1 a 1\nkill s1\nrestart s1\n\
-                      joinClient c1 s1\nput c1 b 2\nget c1 a\nget c1 b\n";
+                      put c1 b 2\nget c1 a\nget c1 b\n";
     assert_eq!(printed(script), "exit code: 0\nstdout:\na:1\nb:2\nstderr:\n");
 }
 

@@ -57,7 +57,9 @@ fn each_form_has_its_canonical_line() {
         (r#"put c1 k "red""#, "put c1 k red"),
         (r#"expect get c1 "k" == "red" "a message""#, r#"expect get c1 k == red "a message""#),
         (r#"- put: [c1, k, '"red"']"#, r#"put c1 k "\"red\"""#),
-        (r##"- put: [4, k, "#fff"]"##, r##"put 4 k "#fff" quoted"##),
+        (r##"- put: [1, k, "#fff"]"##, r##"put 1 k "#fff" quoted"##),
+        (r#"put 1 k "red""#, r#"put 1 k "red""#),
+        (r#"expect get 1 k != "red""#, r#"expect get 1 k != "red""#),
         ("delay s1 s2 5ms jitter=1ms dist=normal", "delay s1 s2 5ms jitter 1ms dist normal"),
         ("expect stores equal within=5s", "expect stores equal within 5s"),
         ("restart(s1, within=5s)", "restart s1 within 5s"),
@@ -85,10 +87,10 @@ fn each_form_has_its_canonical_line() {
 #[test]
 fn quotes_stay_in_the_keys_and_values_of_a_course_line_that_is_valid_with_them() {
     for (typed, data) in [
-        (r#"put 4 "a b""#, [r#""a"#, r#"b""#]),
-        (r##"put 4 k "#fff""##, ["k", r##""#fff""##]),
-        (r#"put 4 "" quoted"#, [r#""""#, "quoted"]),
-        (r#"put 4 k "a #b""#, ["k", r#""a"#]),
+        (r#"put 1 "a b""#, [r#""a"#, r#"b""#]),
+        (r##"put 1 k "#fff""##, ["k", r##""#fff""##]),
+        (r#"put 1 "" quoted"#, [r#""""#, "quoted"]),
+        (r#"put 1 k "a #b""#, ["k", r#""a"#]),
     ] {
         assert_eq!(parsed(typed).unwrap().1[1..], data, "{typed}");
     }
@@ -120,7 +122,7 @@ fn ambiguous_and_wrong_forms_are_refused() {
         (r#"put c1 k "a b" c"#, "too many arguments"),
         (r#"- put: 'c1 k "a" #b'"#, "too many arguments"),
         (r#"- put: 'c1 k "a\\" //b'"#, "too many arguments"),
-        (r#"- put: 'c1 k "a #b'"#, "too many arguments"),
+        (r#"- put: 'c1 k "a #b'"#, "the closing quote is missing"),
         (r#"put c9 k "a b""#, "c9"),
         ("partition s1,,s2 | s3", "a node is missing"),
         ("partition s1,s2|s1", "is named twice"),

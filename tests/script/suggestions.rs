@@ -16,7 +16,7 @@ fn foreign_syntax_in_lines_gets_a_suggestion() {
         "cluster servers=3 clients=1 protocol=raft\n",
         &[
             ("expect converged", "`verify converged`"),
-            ("delay all 50ms jitter=10ms", "`delay * * 50ms jitter 10ms`"),
+            ("delay all 50ms jitter=10ms", "`delay * * 50ms jitter=10ms`"),
             ("drop s2 s3 30% # lossy", "`loss s2 s3 30%`"),
             ("sleep 2", "`sleep 2s`"),
             ("wait until leader == s1", "`expect leader == s1 within 10s`"),

@@ -296,19 +296,18 @@ fn a_get_does_not_pass_because_of_quotes() {
         "cluster servers=1 clients=1\nput c1 k red\n",
         3,
         &[
-            ("expect not get c1 k == \"red\"", 5),
             ("expect not get c1 k == 'red' within 1s", 5),
             ("expect not get c1 k == \u{201c}red\u{201d}", 5),
             ("expect not get c1 k == red;", 5),
-            ("expect not get c1 \"k\" == red", 5),
+            ("expect not get c1 'k' == red", 5),
             ("expect get c1 'k' == ERR_KEY", 5),
-            ("! get c1 \"k\"", 5),
+            ("! get c1 'k'", 5),
             ("expect not get c1 k == \"red\"", 1),
             ("expect not get c1 k == \"blue\"", 0),
             ("put c1 'k' \"red\"\nexpect get c1 'k' == \"red\"", 0),
         ],
     );
-    for (step, code) in [("not get c1 k == \"red\"", 5), ("[not, get, c1, k, ==, \"red\"]", 1)] {
+    for (step, code) in [("not get c1 k == \"red\"", 1), ("[not, get, c1, k, ==, \"red\"]", 1)] {
         let script = format!("cluster: {{servers: 1, clients: 1}}\nsteps:\n- put: c1 k red\n- expect: {step}\n");
         check(&project, &["--format", "yaml"], &script, code);
     }

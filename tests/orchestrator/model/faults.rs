@@ -115,6 +115,9 @@ impl World {
     fn join_server(&mut self, id: u32) {
         let is_new = !self.servers.contains_key(&id);
         if !self.servers.entry(id).or_default().alive {
+            for client in self.clients.values_mut() {
+                client.awaited_servers.remove(&id);
+            }
             self.restart_server(id);
             self.cut.retain(|ends| ends.0 != id && ends.1 != id);
         }
@@ -137,12 +140,19 @@ impl World {
         }
     }
 
-    /// A cut stays.
+    /// A cut stays, and the clients return.
     fn restart_server(&mut self, id: u32) {
         let others: BTreeSet<_> = self.servers.keys().copied().filter(|&other| other != id).collect();
         let server = self.server(id);
         if !server.alive {
             (server.life, server.alive, server.others) = (server.life + 1, true, others);
+        }
+        for name in Vec::from_iter(self.clients.keys().copied()) {
+            let client = self.clients.get_mut(&name).expect("it has joined");
+            if client.awaited_servers.remove(&id) {
+                client.servers.insert(id);
+                self.update_known_servers(name);
+            }
         }
     }
 
@@ -188,6 +198,9 @@ impl World {
         self.mend_both_ways(id, server);
         let lives = self.servers[&server].alive;
         let client = self.clients.entry(id).or_default();
+        if lives {
+            client.awaited_servers.clear();
+        }
         if lives && client.servers != BTreeSet::from([server]) {
             client.servers = BTreeSet::from([server]);
             self.update_known_servers(id);
@@ -197,6 +210,9 @@ impl World {
     fn break_connection(&mut self, one: u32, other: u32) {
         self.cut_both_ways(one, other);
         for (client, server) in [(one, other), (other, one)] {
+            if let Some(client) = self.clients.get_mut(&client) {
+                client.awaited_servers.remove(&server);
+            }
             if self.clients.get_mut(&client).is_some_and(|client| client.servers.remove(&server)) {
                 self.update_known_servers(client);
             }
@@ -208,6 +224,7 @@ impl World {
         for (client, server) in [(one, other), (other, one)] {
             let lives = self.servers.get(&server).is_some_and(|server| server.alive);
             if lives && self.clients.get_mut(&client).is_some_and(|client| client.servers.insert(server)) {
+                self.clients.get_mut(&client).expect("it has joined").awaited_servers.clear();
                 self.update_known_servers(client);
             }
         }

@@ -18,6 +18,8 @@ pub struct Client {
     known: BTreeSet<u32>,
     /// The crashed servers that are still in `known`.
     unnoticed_crashes: BTreeSet<u32>,
+    /// The dead servers to which it returns at their `restart`.
+    pub awaited_servers: BTreeSet<u32>,
     /// The greatest clock that it saw.
     clock: u64,
     /// The newest write of each key that it wrote or read.
@@ -229,6 +231,7 @@ impl World {
         for client in self.clients.values_mut().filter(|client| client.servers.contains(&server)) {
             client.servers.remove(&server);
             client.unnoticed_crashes.insert(server);
+            client.awaited_servers.insert(server);
         }
         self.notify_drained_clients();
     }

@@ -1,25 +1,28 @@
 //! Quotes the ends of the servers' logs, for a case that did not pass.
 //!
-//! Lines that differ only in their numbers tell the same story. So they are shown once, for all servers that have them.
+//! Lines that differ only in their numbers say the same. So they are shown once, for all servers that have them.
 
 use std::path::Path;
 
 use splitbrain_core::base::{counted, without_values};
-use splitbrain_logs::is_shadow_legend;
+use splitbrain_logs::{is_shadow_legend, last_error};
 use splitbrain_process::last_lines;
 use splitbrain_record::{name_in_record, node_logs};
 
 /// How much of the logs is shown.
 struct LogLimits {
-    stories: usize,
+    groups: usize,
     lines: usize,
 }
 
-const BRIEF: LogLimits = LogLimits { stories: 2, lines: 2 };
-const VERBOSE: LogLimits = LogLimits { stories: 8, lines: 10 };
+const BRIEF: LogLimits = LogLimits { groups: 3, lines: 2 };
+const VERBOSE: LogLimits = LogLimits { groups: 8, lines: 10 };
+
+/// A failure has quoted a log if it has this many of its last lines.
+const COMPARED_LINES: usize = 5;
 
 /// The servers whose logs end alike, with the lines of the first.
-struct LogStory {
+struct LogGroup {
     servers: Vec<String>,
     lines: Vec<String>,
 }
@@ -27,30 +30,28 @@ struct LogStory {
 /// Returns the last lines of each log. What a node wrote before it died is in `stderr` already.
 pub(super) fn ends_of_logs(record: &Path, stderr: &str, is_verbose: bool) -> String {
     let limits = if is_verbose { VERBOSE } else { BRIEF };
-    let mut stories: Vec<LogStory> = Vec::new();
+    let mut groups: Vec<LogGroup> = Vec::new();
     for (node, log) in node_logs(record).into_iter().filter(|(node, _)| node.is_server()) {
         let mut lines = last_lines(&log, 0);
         // `stderr` has the useful part of a sanitizer's report.
         let is_legend =
             matches!(&lines[..], [.., before, last] if is_shadow_legend(before) && last.ends_with("==ABORTING"));
-        let is_quoted = lines.last().is_none_or(|last| stderr.contains(&format!("\n  | {last}\n")));
-        if is_legend || is_quoted {
+        let end = &lines[lines.len().saturating_sub(COMPARED_LINES)..];
+        if is_legend || end.is_empty() || stderr.contains(&end.join("\n  | ")) {
             continue;
         }
         if !is_verbose {
-            lines.reverse();
-            lines.dedup_by_key(|line| without_values(line));
-            lines.reverse();
+            lines = most_telling(lines);
         }
         lines.drain(..lines.len().saturating_sub(limits.lines));
         let server = name_in_record(record, node);
-        match stories.iter_mut().find(|story| are_alike(&story.lines, &lines, is_verbose)) {
-            Some(story) => story.servers.push(server),
-            None => stories.push(LogStory { servers: vec![server], lines }),
+        match groups.iter_mut().find(|group| are_alike(&group.lines, &lines, is_verbose)) {
+            Some(group) => group.servers.push(server),
+            None => groups.push(LogGroup { servers: vec![server], lines }),
         }
     }
     let mut text = String::new();
-    for LogStory { servers, lines } in stories.iter().take(limits.stories) {
+    for LogGroup { servers, lines } in groups.iter().take(limits.groups) {
         let others = if servers.len() > 1 {
             format!(" (those of {} end alike)", servers[1..].join(", "))
         } else {
@@ -59,11 +60,23 @@ pub(super) fn ends_of_logs(record: &Path, stderr: &str, is_verbose: bool) -> Str
         text += &format!("the end of the log of {}{others}:\n", servers[0]);
         text.extend(lines.iter().map(|line| format!("  | {line}\n")));
     }
-    let more: usize = stories.iter().skip(limits.stories).map(|story| story.servers.len()).sum();
+    let more: usize = groups.iter().skip(limits.groups).map(|group| group.servers.len()).sum();
     if more > 0 {
         text += &format!("… and the logs of {}\n", counted(more as u64, "more server"));
     }
     text
+}
+
+/// Returns the last error of a log and its last line, or else its lines without repetitions.
+fn most_telling(mut lines: Vec<String>) -> Vec<String> {
+    lines.reverse();
+    lines.dedup_by_key(|line| without_values(line));
+    lines.reverse();
+    let error = last_error(&Vec::from_iter(lines.iter().map(|line| line.trim())));
+    if let Some(error) = error.filter(|error| error.start + 2 < lines.len()) {
+        lines.drain(error.start + 1..lines.len() - 1);
+    }
+    lines
 }
 
 fn are_alike(one: &[String], other: &[String], is_exact: bool) -> bool {

@@ -16,7 +16,6 @@ use splitbrain_os::platform::platform;
 use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
 use crate::idle::IdleNodes;
-use crate::log_tail::LogTail;
 use crate::resident_nodes::ResidentNodes;
 use crate::shims::ShimFiles;
 use crate::stacks::StackCollector;
@@ -30,7 +29,6 @@ pub(super) struct LaunchContext {
     pub step_limit: Duration,
     pub interruption: Interruption,
     pub time_mode: TimeMode,
-    pub log_tail: LogTail,
     pub syscall_logs: Option<Rc<SyscallLogs>>,
     /// The name of the bug that built-in servers have.
     pub planted_bug: Option<&'static str>,

@@ -209,7 +209,6 @@ impl Launcher {
         let mut pipes = NodePipes::new(child, self.name, kind, self.log.clone(), watchdog, interruption)?;
         pipes.is_debugged = self.context.debugger.as_ref().is_some_and(|hook| hook.node == Some(self.name));
         pipes.log.length = log_length;
-        pipes.log.tail = self.context.log_tail;
         Ok(pipes)
     }
 

@@ -11,36 +11,19 @@ use splitbrain_orchestrator::Quoted;
 /// The most bytes of a log that are read.
 pub const MAX_TAIL_BYTES: u64 = 64 * 1024;
 
-/// Which lines are quoted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum LogTail {
-    /// The last ones. Golden files may have them.
-    #[default]
-    LastLines,
-    /// Also the error above them, if they are all part of its stack trace.
-    WithError,
-}
-
-/// Returns the last lines of a log that follow the byte `start`.
+/// Returns the last lines of a log that follow the byte `start`. If they are all part of a stack trace, its error
+/// precedes them.
 #[must_use]
 pub fn last_lines(log: &Path, start: u64) -> Vec<String> {
-    LogTail::LastLines.read(log, start)
-}
-
-impl LogTail {
-    pub fn read(self, log: &Path, start: u64) -> Vec<String> {
-        // An error is ignored, so that it does not hide the one that these lines are to explain.
-        let text = read_end(log, start).unwrap_or_default();
-        let lines: Vec<_> = text.lines().collect();
-        let first = lines.len().saturating_sub(limits::STDERR_LINES_SHOWN);
-        let mut shown = lines[first..].to_vec();
-        if self == Self::WithError
-            && let Some(error) = error_above_stack(&lines, first)
-        {
-            shown = [&lines[error], &["..."], &shown].concat();
-        }
-        shown.iter().map(|line| Quoted::new(line.as_bytes()).to_string()).collect()
+    // An error is ignored, so that it does not hide the one that these lines are to explain.
+    let text = read_end(log, start).unwrap_or_default();
+    let lines: Vec<_> = text.lines().collect();
+    let first = lines.len().saturating_sub(limits::STDERR_LINES_SHOWN);
+    let mut shown = lines[first..].to_vec();
+    if let Some(error) = error_above_stack(&lines, first) {
+        shown = [&lines[error], &["..."], &shown].concat();
     }
+    shown.iter().map(|line| Quoted::new(line.as_bytes()).to_string()).collect()
 }
 
 fn read_end(path: &Path, start: u64) -> io::Result<String> {

@@ -25,6 +25,7 @@ use splitbrain_protocols::node;
 
 use crate::cpus::THIS_THREAD;
 use crate::listener::ListenerMonitor;
+use crate::log_tail::last_lines;
 use crate::node_process::NodeProcess;
 use crate::process_log::ProcessLog;
 use crate::storage::NodeStorage;
@@ -172,7 +173,7 @@ impl HostedProcess for NodePipes {
     }
 
     fn last_log_lines(&self, offset: u64) -> Vec<String> {
-        self.log.tail.read(self.log(), offset)
+        last_lines(self.log(), offset)
     }
 
     fn full_disk(&self) -> Option<SystemError> {

@@ -34,7 +34,6 @@ use crate::cpus::{pin_to_current_cpu, unpin};
 use crate::debugging::DebugHook;
 use crate::file_times::FileTimesJournal;
 use crate::hosts_file::HostsFile;
-use crate::log_tail::LogTail;
 use crate::pipes::NodePipes;
 use crate::private_directories::ImageRoots;
 use crate::process::wipes::LastWipe;
@@ -114,13 +113,6 @@ impl Processes {
     pub fn with_residents(mut self, residents: Option<Rc<ResidentNodes>>) -> Self {
         self.watchdog = residents.as_ref().and_then(|residents| residents.watchdog.borrow().clone());
         self.context.residents = residents;
-        self
-    }
-
-    /// Lets a failure quote the error of a program even if a long stack trace follows that. This changes transcripts.
-    #[must_use]
-    pub fn quoting_errors(mut self) -> Self {
-        self.context.log_tail = LogTail::WithError;
         self
     }
 

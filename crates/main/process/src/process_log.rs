@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use splitbrain_orchestrator::OutputPipe;
 
-use crate::log_tail::{LogTail, MAX_TAIL_BYTES};
+use crate::log_tail::MAX_TAIL_BYTES;
 
 /// A log, and how far the master has read it.
 pub struct ProcessLog {
@@ -17,14 +17,13 @@ pub struct ProcessLog {
     file: Option<File>,
     /// The length of the log at the end of the last step, or at the start of the process.
     pub length: u64,
-    pub tail: LogTail,
     /// Whether [`ProcessLog::read`] may have left a rest.
     pub has_unread: bool,
 }
 
 impl ProcessLog {
     pub fn new(path: PathBuf) -> Self {
-        Self { path, pipe: None, file: None, length: 0, tail: LogTail::default(), has_unread: false }
+        Self { path, pipe: None, file: None, length: 0, has_unread: false }
     }
 
     /// Makes sure that the log has all that the node has written so far.

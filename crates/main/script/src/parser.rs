@@ -36,7 +36,7 @@ use crate::parser::console::NOWHERE;
 use crate::parser::order::{OuterCommand, PlacedCommand, ScriptOrder};
 use crate::parser::parsed_lines::ParsedLines;
 use crate::parser::skipped_checks::warn_of_skipped_checks;
-use crate::quoting::is_course_line;
+use crate::quoting::is_course_syntax;
 use crate::reference::SourceSpan;
 use crate::remarks::{LineRemarks, Remarks, comment_text, is_control_except_tab, remark};
 use crate::source::{FIRST_LINE, OriginalLines, Source};
@@ -449,8 +449,9 @@ impl<A> LineParser<A> {
             return false;
         }
         let mut arguments = typed.line.text[found.end..].split([' ', '\t', '(', ',']);
-        let client = arguments.find(|word| !word.is_empty()).unwrap_or_default();
-        if !is_course_line(found.entry.info.name, client) {
+        // An expectation has the words `not` and `get` or `store` before its nodes.
+        let nodes = arguments.find(|word| !["", "not", "get", "store"].contains(word)).unwrap_or_default();
+        if !is_course_syntax(nodes) {
             return true;
         }
         let errors = |reads_quotes| {

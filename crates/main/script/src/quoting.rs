@@ -1,17 +1,17 @@
 //! Writes keys and values that are not single words, such as `hello world`, `#fff` or the empty string, in a line.
 //!
-//! A key or value that begins with a double quote is a JSON string. The courses' own `put 6 KEY VALUE` and `get 6 KEY`
-//! have no quotes, so there they are ordinary characters if the line is valid that way. The word [`QUOTED`] after the
-//! last key or value makes it invalid that way.
+//! A key or value that begins with a double quote is a JSON string. The courses' syntax, which names nodes by bare
+//! numbers as in `put 6 KEY VALUE`, has no quotes. So there they are ordinary characters if the line is valid that way.
+//! The word [`QUOTED`] after the last key or value makes it invalid that way.
 
 use std::fmt::Write as _;
 
 /// The word after the last key or value that says that quotes enclose strings: `put 6 color "#fff" quoted`.
 pub(super) const QUOTED: &str = "quoted";
 
-/// Returns whether a command has the syntax of the courses' command files, given its name and its first argument.
-pub(super) fn is_course_line(name: &str, client: &str) -> bool {
-    ["put", "get"].contains(&name) && client.parse::<u64>().is_ok()
+/// Returns whether a line has the courses' syntax, given the nodes that precede its key.
+pub(super) fn is_course_syntax(nodes: &str) -> bool {
+    nodes.starts_with(|first: char| first.is_ascii_digit())
 }
 
 /// Returns whether the text begins a comment. It must begin where a word could begin; so no word begins with `#` or
@@ -22,25 +22,22 @@ pub(super) fn begins_comment(rest: &str) -> bool {
 
 /// Returns whether a line can contain this key or value without quotes.
 pub(super) fn is_word(text: &str) -> bool {
-    let has_separator = text.contains(|c: char| c == ' ' || c.is_control());
-    !text.is_empty() && !has_separator && !begins_comment(text) && !text.starts_with('"')
+    is_course_word(text) && !text.starts_with('"')
 }
 
-/// Returns a key or value as a line has it.
-pub(super) fn quote(text: &str) -> String {
-    if is_word(text) { text.to_owned() } else { json_string(text) }
+fn is_course_word(text: &str) -> bool {
+    !text.is_empty() && !text.contains(|c: char| c == ' ' || c.is_control()) && !begins_comment(text)
 }
 
-/// Returns the keys and values of one command as a line has them.
-pub(super) fn quote_all<'t>(texts: impl Iterator<Item = &'t str>, is_course_line: bool) -> Vec<String> {
-    let mut words: Vec<_> = texts.map(quote).collect();
-    let has_quotes = words.iter().any(|word| word.starts_with('"'));
-    let has_space = words.iter().any(|word| word.contains(' '));
-    if is_course_line
-        && has_quotes
-        && !has_space
-        && let Some(last) = words.last_mut()
-    {
+/// Returns the keys and values of one command as a line has them. They follow `nodes`.
+pub(super) fn quote_all(texts: &[&str], nodes: &str) -> Vec<String> {
+    if is_course_syntax(nodes) && texts.iter().all(|text| is_course_word(text)) {
+        return texts.iter().map(|text| (*text).to_owned()).collect();
+    }
+    let quote = |text: &&str| if is_word(text) { (*text).to_owned() } else { json_string(text) };
+    let mut words: Vec<_> = texts.iter().map(quote).collect();
+    let needs_mark = is_course_syntax(nodes) && !words.iter().any(|word| word.contains(' '));
+    if needs_mark && let Some(last) = words.last_mut() {
         last.extend([" ", QUOTED]);
     }
     words

@@ -18,7 +18,7 @@ use crate::consoles::Consoles;
 use crate::doubtful_words::DoubtfulWords;
 use crate::may::{MAY, MAY_INFO};
 use crate::parameter::{Parameter, Syntax};
-use crate::quoting::{is_course_line, quote_all};
+use crate::quoting::quote_all;
 use crate::reference::{NodeReference, Role, SourceSpan, Target};
 use crate::remarks::Remarks;
 use crate::words::command_name;
@@ -396,8 +396,8 @@ impl<A> Statement<A> {
         let data = self.command.parameters.iter().zip(&self.arguments);
         let data = data.filter(|(parameter, _)| parameter.syntax == Syntax::Datum && self.console.is_none());
         let client = self.given().next().map_or("", |(_, argument)| argument);
-        let is_of_course = is_course_line(self.command.name, client);
-        let mut quoted = quote_all(data.filter_map(|(_, text)| text.as_deref()), is_of_course).into_iter();
+        let texts: Vec<_> = data.filter_map(|(_, text)| text.as_deref()).collect();
+        let mut quoted = quote_all(&texts, client).into_iter();
         for (parameter, argument) in self.given() {
             line.push(' ');
             line.extend(parameter.before());

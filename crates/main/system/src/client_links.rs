@@ -48,9 +48,14 @@ impl ClientLinks {
         self.waiting.retain(|(other, _)| *other != client);
     }
 
+    /// Returns whether a client would return to a server at its restart.
+    pub fn is_waiting(&self, client: NodeName) -> bool {
+        self.waiting.iter().any(|(other, _)| *other == client)
+    }
+
     /// Disconnects a client from all servers. Returns whether it had any, if only a dead one.
     pub fn leave(&mut self, client: NodeName) -> bool {
-        let was_waiting = self.waiting.iter().any(|(other, _)| *other == client);
+        let was_waiting = self.is_waiting(client);
         self.waiting.retain(|(other, _)| *other != client);
         let joined = self.joined.remove(&client).unwrap_or_default();
         was_waiting || !joined.is_empty()
@@ -59,6 +64,7 @@ impl ClientLinks {
     /// Connects a client to a server in addition to those that it has.
     pub fn connect(&mut self, client: NodeName, server: NodeName, consistency: Consistency) {
         self.broken.remove(&(client, server));
+        self.waiting.retain(|(other, _)| *other != client);
         let joined = self.joined.entry(client).or_default();
         // Under consensus a client that is joined to any member may use all of them.
         if consistency == Consistency::Eventual || joined.is_empty() {
@@ -86,8 +92,13 @@ impl ClientLinks {
     /// Returns the clients that have waited for a server, in ascending order. They wait no longer.
     pub fn take_waiting(&mut self, server: NodeName) -> Vec<NodeName> {
         let clients = self.waiting.iter().filter(|(_, other)| *other == server).map(|(client, _)| *client).collect();
-        self.waiting.retain(|(_, other)| *other != server);
+        self.stop_waiting_for(server);
         clients
+    }
+
+    /// Keeps the clients of a dead server from returning to it.
+    pub fn stop_waiting_for(&mut self, server: NodeName) {
+        self.waiting.retain(|(_, other)| *other != server);
     }
 
     /// Removes a server from all clients. Returns the clients that were joined to it, in ascending order.

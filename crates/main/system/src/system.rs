@@ -224,7 +224,7 @@ impl System {
     /// Connects the clients again that have lost a server through its death.
     pub fn reconnect_clients(&mut self, server: NodeName) -> Result<(), RunError> {
         for client in self.client_links.take_waiting(server) {
-            self.client_links.connect(client, server, Consistency::Eventual);
+            self.client_links.joined.entry(client).or_default().insert(server);
             self.send_servers(client)?;
         }
         Ok(())

@@ -117,7 +117,7 @@ impl fmt::Display for Points {
 }
 
 impl Gradebook {
-    /// Returns what all points rest on: `evidence: 12 checks held; 0 golden files compared; 6 of 8 runs passed`.
+    /// Returns what all points rest on: `based on: 12 checks held; 0 golden files compared; 6 of 8 runs passed`.
     #[must_use]
     pub fn basis_line(&self) -> String {
         let mut basis = Basis::default();
@@ -128,7 +128,7 @@ impl Gradebook {
             passed += script.passed();
             runs += script.runs.len() as u64;
         }
-        format!("evidence: {basis}; {passed} of {} passed", counted(runs, "run"))
+        format!("based on: {basis}; {passed} of {} passed", counted(runs, "run"))
     }
 
     /// Returns the gaps of all submissions.
@@ -164,7 +164,7 @@ impl Gradebook {
 impl ScriptMarks {
     /// Returns what the points rest on, or `None` if no run passed.
     pub(super) fn basis_line(&self) -> Option<String> {
-        (self.passed() > 0).then(|| format!("evidence: {}", self.basis))
+        (self.passed() > 0).then(|| format!("based on: {}", self.basis))
     }
 
     /// Returns a line for each warning.

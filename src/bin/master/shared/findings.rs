@@ -17,7 +17,7 @@ use crate::shared::verdicts::final_verdict;
 pub fn print_report(report: &SearchReport, output: SearchOutput) -> Result<Verdict, ToolError> {
     match output.format {
         ReportFormat::Human if output.verbose => print(text_of(report) + &statistics(report)),
-        ReportFormat::Human => print(text_of(report) + &without_statistics(report)),
+        ReportFormat::Human => print(text_of(report) + &essential_statistics(report)),
         ReportFormat::Json => print(serde_json::to_string(report).expect("texts and numbers") + "\n"),
     }
 }
@@ -83,7 +83,7 @@ fn headline_of_pass(report: &SearchReport) -> String {
 }
 
 /// Returns the part of the statistics that a reader must not miss.
-fn without_statistics(report: &SearchReport) -> String {
+fn essential_statistics(report: &SearchReport) -> String {
     let mut text = report.tried.as_ref().map(Tally::limitations).unwrap_or_default();
     if report.verdict() != Verdict::Passed {
         text += &match &report.points {

@@ -228,8 +228,8 @@ fn run_parsed(
         let outcome = run_script(&script, options, observers);
         after_run(&recording.record.nodes())?;
         recording.outcome.set(Some(outcome.clone()));
-        let is_summed_up = outcome.failures.is_empty() || arguments.verbosity() == Verbosity::Full;
-        if let Some(unanswered) = outcome.unanswered.as_ref().filter(|_| is_summed_up) {
+        let shows_count = outcome.failures.is_empty() || arguments.verbosity() == Verbosity::Full;
+        if let Some(unanswered) = outcome.unanswered.as_ref().filter(|_| shows_count) {
             tell(format_args!("{UNANSWERED}{unanswered}"));
             if arguments.strict {
                 tell("undecided: --strict needs a response to every operation; put `!` before one that must time out");

@@ -62,7 +62,8 @@ impl Command for JoinClient {
         if !experiment.cluster().is_alive(server) {
             return join_dead_server(experiment, client, server);
         }
-        if !was_cut && experiment.system().client_links().servers_of(client) == [server] {
+        let links = experiment.system().client_links();
+        if !was_cut && links.servers_of(client) == [server] && !links.is_waiting(client) {
             return experiment.refuse(&RunWarning::AlreadyJoined(client, server));
         }
         experiment.system_mut().join(client, server)
@@ -99,6 +100,9 @@ fn has_typed_operations(experiment: &Experiment, client: NodeName) -> bool {
 fn join_dead_server(experiment: &mut Experiment, client: NodeName, server: NodeName) -> Result<(), RunError> {
     experiment.system_mut().client_links_mut().last_servers.insert(client, server);
     match experiment.consistency() {
+        Consistency::Eventual if experiment.system().client_links().waiting.contains(&(client, server)) => {
+            experiment.refuse(&RunWarning::AlreadyJoined(client, server))
+        }
         Consistency::Eventual => experiment.refuse(&RunWarning::JoinOfDead(client, server)),
         Consistency::Consensus => {
             experiment.warn(&RunWarning::FirstChoiceDead(client, server))?;

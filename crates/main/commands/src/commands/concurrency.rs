@@ -1,8 +1,7 @@
 //! Commands for concurrency: `async`, `await`, `par`, `end` and `when`.
 
 use splitbrain_core::store::Operation;
-use splitbrain_core::trace::Purpose;
-use splitbrain_core::trace::ScriptEvent;
+use splitbrain_core::trace::{Purpose, ScriptEvent};
 use splitbrain_core::wire::Completion;
 use splitbrain_core::wording::RunWarning;
 use splitbrain_script::{

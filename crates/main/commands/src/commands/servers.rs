@@ -57,7 +57,7 @@ impl Command for JoinServer {
         // Unlike `restart`, this command also connects a dead server to the others again.
         experiment.cluster_mut().mend_links_of(server);
         // In the courses' command files, a client has to be connected again.
-        experiment.system_mut().client_links_mut().take_waiting(server);
+        experiment.system_mut().client_links_mut().stop_waiting_for(server);
         let is_new = experiment.system_mut().add_server(server);
         if is_new && experiment.cluster_mut().isolate_new_server(server)? {
             experiment.warn(&RunWarning::JoinsPartition(server))?;

@@ -153,9 +153,9 @@ impl Experiment {
             return Vec::new();
         }
         let now = self.system.cluster().next_event_number();
+        let follows_checker = subject.is_none();
         let mut lines = self.explain_with(|experiment, journal| {
             let wrong = problem.and_then(|problem| journal.operation_of(*problem.wrong.last()?));
-            let follows_checker = subject.is_none();
             if let Some(subject) = subject.or(wrong.map(FailureSubject::Operation)) {
                 let index = if let FailureSubject::Operation(index) = subject { Some(index) } else { None };
                 let explainer = Explainer { follows_checker, ..experiment.explainer(journal, index) };
@@ -175,7 +175,9 @@ impl Experiment {
             lines.extend(explainer.describe_faults(first, last));
             lines
         });
-        if is_of_check && self.runs_gossip() {
+        let may_have_lost_write = self.faults.last_change.is_some() && self.system.has_acknowledged_write();
+        let has_wrong_response = follows_checker && problem.is_some_and(|problem| !problem.wrong.is_empty());
+        if is_of_check && self.runs_gossip() && (may_have_lost_write || has_wrong_response) {
             lines.push(GOSSIP.to_owned());
         }
         lines
@@ -356,7 +358,7 @@ impl Experiment {
         // Under gossip another server may lack what the client has written.
         let server = *self.system.client_links().last_servers.get(&client)?;
         if self.system.client_links().waiting.contains(&(client, server)) {
-            return Some(format!("it reconnects at `restart {server}`; `joinClient` moves it to another server"));
+            return Some(format!("to reconnect it, use `restart {server}`"));
         }
         let first = if !self.system.cluster().is_alive(server) {
             format!("`restart {server}`, then ")

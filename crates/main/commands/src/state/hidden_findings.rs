@@ -28,7 +28,10 @@ impl Experiment {
         let nodes: BTreeSet<_> = same.iter().filter_map(|failure| failure.details.node).collect();
         let nodes = self.describe(|| describe_nodes(&Vec::from_iter(nodes)));
         let rest = describe_rest(&others, &self.gap_output.hidden_undecided);
-        for note in nodes.into_iter().chain(rest) {
+        // A server's exit is no consequence of a failed check, and may be the worse bug.
+        let exit = others.iter().find(|failure| failure.program.is_some() && first.program.is_none());
+        let exit = exit.map(|failure| format!("later, {}", failure.finding.message));
+        for note in nodes.into_iter().chain(exit).chain(rest) {
             // An error is ignored: if standard error is closed, nobody can be told.
             let _ = err.line(format_args!("note: {note}"));
         }

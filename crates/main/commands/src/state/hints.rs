@@ -17,7 +17,7 @@ use splitbrain_orchestrator::{CrashLosses, SimulatedCluster};
 const MAX_EXCEPTIONS: usize = 3;
 /// The most failures for which hints are searched. Each search reads the logs of all servers.
 const MAX_SCANS: usize = 10;
-/// The most different stories of what crashes have lost.
+/// The most groups of servers whose losses are described.
 const MAX_LOSS_HINTS: usize = 3;
 /// The most stalls that are described below a finding.
 const MAX_STALLS: usize = 5;
@@ -41,7 +41,7 @@ pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
 }
 
 /// What the crashes of some servers have lost in the same files.
-struct LossStory {
+struct LossGroup {
     /// The files that were read afterwards, or else all.
     files: BTreeSet<String>,
     /// What the first server has lost.
@@ -51,7 +51,7 @@ struct LossStory {
     similar: Vec<NodeName>,
 }
 
-impl LossStory {
+impl LossGroup {
     fn of(server: NodeName, known: &CrashLosses) -> Self {
         let mut losses = known.losses.clone();
         let is_read = |loss: &DiskLoss| known.read_files.contains(&loss.file);
@@ -137,7 +137,7 @@ impl Hints {
 
     /// Returns what new crashes have lost. The loss of a server that has not run since can explain nothing.
     pub fn take_losses(&mut self, cluster: &SimulatedCluster) -> Vec<String> {
-        let mut stories: Vec<LossStory> = Vec::new();
+        let mut groups: Vec<LossGroup> = Vec::new();
         let mut first_with_lost_setup = None;
         for (server, known) in cluster.conduct().crash_losses.iter().filter(|(_, known)| known.has_restarted) {
             if self.reported_losses.insert(*server, known.crashes) == Some(known.crashes) {
@@ -147,14 +147,14 @@ impl Hints {
             if known.losses.iter().flat_map(|loss| &loss.calls).any(|call| *call <= installed) {
                 first_with_lost_setup.get_or_insert(*server);
             }
-            let story = LossStory::of(*server, known);
-            match stories.iter_mut().find(|other| other.files == story.files) {
-                Some(other) if other.text == story.text => other.servers.push(*server),
+            let group = LossGroup::of(*server, known);
+            match groups.iter_mut().find(|other| other.files == group.files) {
+                Some(other) if other.text == group.text => other.servers.push(*server),
                 Some(other) => other.similar.push(*server),
-                None => stories.push(story),
+                None => groups.push(group),
             }
         }
-        let mut hints: Vec<_> = stories.iter().take(MAX_LOSS_HINTS).flat_map(LossStory::lines).collect();
+        let mut hints: Vec<_> = groups.iter().take(MAX_LOSS_HINTS).flat_map(LossGroup::lines).collect();
         hints.extend(first_with_lost_setup.map(|server| {
             format!(
                 "{server} wrote some of that before it was first ready; if that is its installation, put \

@@ -34,7 +34,7 @@ use std::fmt;
 use crate::arguments::comparison::NumberCondition;
 use crate::arguments::message_claim::MessageCountClaim;
 use crate::arguments::text_condition::TextCondition;
-use crate::quoting::quote;
+use crate::quoting::quote_all;
 use crate::reference::{NodeReference, Target, join_targets};
 use crate::table::in_quotes;
 
@@ -211,13 +211,17 @@ impl fmt::Display for Expectation {
         };
         // In an inequality, the first `==` of the condition is its operator.
         let output = |wanted: &TextCondition| format!(" {wanted}").replacen(" == ", equals, 1);
-        let entry = |key: &str, wanted: &TextCondition| match wanted {
-            TextCondition::Equal(value) => [quote(key), quote(value)].join(equals),
-            _ => quote(key) + &output(wanted),
+        let entry = |nodes: &str, key: &str, wanted: &TextCondition| match wanted {
+            TextCondition::Equal(value) => quote_all(&[key, value], nodes).join(equals),
+            _ => quote_all(&[key], nodes).concat() + &output(wanted),
         };
         match &self.claim {
-            Claim::Get { client, key, wanted } => write!(formatter, "get {client} {}", entry(key, wanted)),
-            Claim::Store { servers, key, wanted } => write!(formatter, "store{} {}", of(servers), entry(key, wanted)),
+            Claim::Get { client, key, wanted } => {
+                write!(formatter, "get {client} {}", entry(&client.to_string(), key, wanted))
+            }
+            Claim::Store { servers, key, wanted } => {
+                write!(formatter, "store{} {}", of(servers), entry(of(servers).trim_start(), key, wanted))
+            }
             Claim::Printed(PrintedPart::Role, servers, TextCondition::Equal(role)) => {
                 write!(formatter, "role{}{equals}{role}", of(servers))
             }

@@ -103,7 +103,6 @@ impl<A> LineParser<A> {
             lines.push(format!("restart {name}"));
         }
         let Some(command) = words.first().and_then(|name| self.table.find(name)) else { return lines };
-        let is_keyword = |word| command.parameters.iter().any(|parameter| parameter.keyword() == Some(word));
         let is_key = |word| command.parameters.iter().any(|parameter| parameter.key() == Some(word));
         for index in 1..words.len() {
             let before = words[..index].join(" ");
@@ -111,7 +110,6 @@ impl<A> LineParser<A> {
             let after = words[index + 1..].join(" ");
             let line = match word.split_once('=') {
                 Some(("", "")) if command.name == "expect" => format!("{before} == {after}"),
-                Some((keyword, value)) if is_keyword(keyword) => format!("{before} {keyword} {value} {after}"),
                 Some((key, value)) if key.starts_with("election") => format!("{before} timeout={value} {after}"),
                 None if is_key(word) => format!("{before} {word}={after}"),
                 None if word == "length" => format!("{before} length == {after}"),

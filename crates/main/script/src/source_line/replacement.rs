@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::quoting::{is_course_line, is_word, quote_all};
+use crate::quoting::{is_word, quote_all};
 use crate::reference::SourceSpan;
 use crate::source_line::{LinePart, MappedLine, SourceLine};
 
@@ -77,9 +77,8 @@ impl MappedLine {
     pub(crate) fn with_quoted_data(&self) -> String {
         let data = self.parts.iter().filter_map(|LinePart { range, .. }| Some((range.clone(), self.datum_in(range)?)));
         let start = data.clone().next().map_or(0, |(range, _)| range.start);
-        let before: Vec<_> = self.text[..start].split_whitespace().collect();
-        let is_of_course = matches!(before[..], [.., name, client] if is_course_line(name, client));
-        let quoted = quote_all(data.clone().map(|(_, text)| text), is_of_course);
+        let nodes = self.text[..start].split_whitespace().next_back().unwrap_or_default();
+        let quoted = quote_all(&Vec::from_iter(data.clone().map(|(_, text)| text)), nodes);
         replaced(&self.text, &data.map(|(range, _)| range).zip(quoted).collect())
     }
 

@@ -64,7 +64,7 @@ impl SearchContext<'_> {
     /// Returns a runner for a few runs on this thread.
     pub(super) fn program_runner(&self) -> Result<ProgramRunner, SystemError> {
         let (directory, processes) = self.new_processes()?;
-        Ok(ProgramRunner::new(processes.quoting_errors(), directory, self.interruption))
+        Ok(ProgramRunner::new(processes, directory, self.interruption))
     }
 
     /// Returns what executes the schedules of a worker, by calling `run` with the worker's processes.
@@ -76,8 +76,7 @@ impl SearchContext<'_> {
         match self.new_processes() {
             Ok((directory, processes)) => {
                 let processes = if self.jobs > 1 { processes.for_worker(index) } else { processes };
-                let runner =
-                    ProgramRunner::new(processes.with_idle_nodes().quoting_errors(), directory, self.interruption);
+                let runner = ProgramRunner::new(processes.with_idle_nodes(), directory, self.interruption);
                 Box::new(move |seed| run(&runner, seed))
             }
             Err(error) => {

@@ -217,7 +217,7 @@ pub struct SearchedPart {
 
 /// The digest of the first three schedules of each protocol. Computing it takes longer than a short search, so only a
 /// test does that.
-const SCHEDULES_DIGEST: &str = "c0d6b8eb";
+const SCHEDULES_DIGEST: &str = "5ec7a62b";
 
 impl SearchedPart {
     /// Returns the digest of a script. Comments and layout do not change it.

@@ -75,7 +75,8 @@ impl<'r> ArgumentReader<'r> {
 
     /// Returns the next word. Of `keyword=value` it returns the keyword, so that the value is parsed next.
     fn next_name(&mut self) -> Option<Word<'r>> {
-        let word = self.peek()?;
+        // Even without a further word, parsing finds the comment or the missing parenthesis.
+        let Some(word) = self.peek() else { return self.next_word() };
         let is_keyword = |name: &str| self.command.parameters.iter().any(|known| known.keyword() == Some(name));
         match word.text.split_once('=') {
             Some((keyword, _)) if is_keyword(keyword) => {
