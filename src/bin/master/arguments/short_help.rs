@@ -129,6 +129,13 @@ const COMMON: &[(&str, &[Row])] = &[
         ],
     ),
     (
+        "master init",
+        &[
+            ("suite", "Write ready fault tests for a `consensus` or `eventual` store"),
+            ("source", "Write a workflow that installs splitbrain from this URL"),
+        ],
+    ),
+    (
         "master run",
         &[
             SEED,

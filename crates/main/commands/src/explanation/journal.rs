@@ -81,12 +81,12 @@ impl OperationRecord {
     /// Returns the operation as a script has it, in backquotes.
     pub fn command(&self) -> String {
         let client = self.client;
-        let text = match &self.operation {
-            Operation::Get { key } => format!("get {client} {key}"),
-            Operation::Put { key, value } => format!("put {client} {key} {value}"),
-            Operation::Cas { key, from, to } => format!("cas {client} {key} {from} {to}"),
-        };
-        format!("`{}`", shown(&text))
+        let word = |value: &Value| Quoted::value(&value.to_string());
+        match &self.operation {
+            Operation::Get { key } => format!("`get {client} {}`", word(key)),
+            Operation::Put { key, value } => format!("`put {client} {} {}`", word(key), word(value)),
+            Operation::Cas { key, from, to } => format!("`cas {client} {} {} {}`", word(key), word(from), word(to)),
+        }
     }
 
     /// Returns the event in which it has ended. If it has not, that is after all events so far.

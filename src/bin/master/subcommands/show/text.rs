@@ -33,8 +33,8 @@ pub(super) fn with_verdict(body: String, is_log: bool, diagram: &Diagram, view: 
     if is_log && why.is_empty() && body.contains(&verdict) {
         return body;
     }
-    let verdict =
-        wrap(&if verdict.contains(&format!(" at {at} s")) { verdict } else { format!("{verdict} (at {at})") });
+    let has_time = [format!(" at {at} s"), format!(" at {}", at.in_words())].iter().any(|it| verdict.contains(it));
+    let verdict = wrap(&if has_time { verdict } else { format!("{verdict} (at {at})") });
     let verdict = format!("{}\n{why}", paint(Tone::Loss, &verdict));
     if is_terminal { body + &verdict } else { verdict + &body }
 }
