@@ -352,6 +352,7 @@ fn a_stale_read_earns_no_points_and_is_named_beside_a_later_failure() {
     assert_marks(&project, &[], &[("forgets", "0 of 1", "expected `put c1 y 2` to succeed")]);
     for report in ["forgets/report.txt", "forgets/results.json", "index.html"] {
         assert!(project.read(format!("grades/{report}")).contains("also: not linearizable"), "{report}");
+        assert!(project.read(format!("grades/{report}")).contains("the last attempt: "), "{report}");
     }
 }
 

@@ -60,10 +60,10 @@ impl<'j> Explainer<'j> {
                 named.push(write);
             }
             (Some(value), [], None) => {
-                lines.push(self.describe_absence(&format!("`{value}` to `{}`", Quoted::value(key))))
+                lines.push(self.describe_absence(&format!("`{value}` to `{}`", Quoted::value(key))));
             }
             (None, ..) if writes.all.is_empty() => {
-                lines.push(self.describe_absence(&format!("`{}`", Quoted::value(key))))
+                lines.push(self.describe_absence(&format!("`{}`", Quoted::value(key))));
             }
             (None, ..) => {}
         }

@@ -150,7 +150,7 @@ impl Dialogs {
         let remedy = if dialog.missed_line.is_some() {
             "if the program can leave a line unanswered, give `console` the option `unknown` or `within`"
         } else {
-            "if it is only slow, give `run` a longer `timeout`"
+            "correct the pattern of the `console` line, or if the program is only slow, give `run` a longer `timeout`"
         };
         Some(format!("{}; {remedy}", dialog.describe(&format!(" within {limit}"))))
     }
