@@ -103,7 +103,7 @@ const FOUND_BY: &[(&str, u64)] = &[
     ("gossip-last-arrival-wins", 2),
     ("gossip-rewinds-equal-values", 69),
     ("gossip-skips-gaps", 1),
-    ("client-writes-without-clock", 8),
+    ("client-writes-without-clock", 7),
 ];
 /// The bugs that no seed up to 20,000 finds. `tests/planted` has a script that shows each.
 ///

@@ -103,6 +103,8 @@ impl<'p> Job<'p> {
         shell.args(["-eo", "pipefail", "-c", commands.trim_start_matches('|')]);
         shell.current_dir(self.checkout.join(value(&self.workflow, "working-directory")));
         shell.env("PATH", added_path + &env::var("PATH").unwrap()).env_remove("GITHUB_STEP_SUMMARY");
+        // Tests would share one build directory for different sources of the same package.
+        shell.env_remove("CARGO_TARGET_DIR");
         shell.envs([("CI", "true"), ("RUNNER_OS", "Linux"), ("RUNNER_ARCH", "X64")]);
         shell.env("RUNNER_TEMP", runner.path()).env("TMPDIR", runner.path());
         shell.env("GITHUB_PATH", runner.join("path")).env("GITHUB_OUTPUT", runner.join("output"));

@@ -297,8 +297,7 @@ fn a_lost_installation_is_named_and_can_be_synced() {
         "exit code: 1",
         "the crash of s1 lost ",
         "db/rules",
-        "read afterwards; it also lost",
-        "db/log",
+        "read afterwards; it also lost changes to 1 other file",
         "`disk s1 sync`",
     ];
     assert_in_order(&crash("wait 10min"), &lost);
