@@ -253,7 +253,7 @@ fn gaps_of_built_in_servers_reach_compare_the_html_report_and_the_library() {
         (GapKind::NoEffect, "when s1 dies: heal\nexpect alive all", Verdict::Undecided),
         (GapKind::Other, "put c1 x 1;", Verdict::Passed),
         (GapKind::NoEvidence, "verify linearizable", Verdict::Undecided),
-        (GapKind::Inconclusive, "put c1 x a\nexpect not get c1 x == \"a\"", Verdict::Undecided),
+        (GapKind::Inconclusive, "put c1 x a\nexpect not get c1 x == 'a'", Verdict::Undecided),
         (GapKind::Inconclusive, "put c1 x 1\nkill all\ndisk all wipe\nverify durable", Verdict::Undecided),
     ];
     for (kind, lines, verdict) in cases.into_iter().step_by(one_of(3)) {
