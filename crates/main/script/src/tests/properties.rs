@@ -16,7 +16,7 @@ use crate::{Diagnostic, Source, SourceSpan, Statement, parse};
 pub(super) fn valid_line() -> impl Strategy<Value = (String, Vec<String>)> {
     let server = || prop::sample::select(vec!["0", "s0", "1", "s1"]).prop_map(str::to_owned);
     let client = || prop::sample::select(vec!["2", "c2", "3", "c3"]).prop_map(str::to_owned);
-    let word = || "[^\\s\\p{Cc},()#/]([^\\s\\p{Cc},()]{0,8})".prop_map(|word: String| word);
+    let word = || "[^\\s\\p{Cc},()#/\"]([^\\s\\p{Cc},()]{0,8})".prop_map(|word: String| word);
     let span = || {
         (0_u64..10_000, prop::sample::select(vec!["us", "ms", "s", "min"]))
             .prop_map(|(number, unit)| format!("{number}{unit}"))
@@ -127,7 +127,7 @@ pub(super) fn line_with_structure() -> impl Strategy<Value = String> {
     };
     let death = (server(), prop::sample::select(vec![": ", " : ", ":", " :"]), instant())
         .prop_map(|(node, colon, command)| format!("when {node} dies{colon}{command}"));
-    let word = || "[^\\s\\p{Cc}#/][^\\s\\p{Cc}]{0,5}";
+    let word = || "[^\\s\\p{Cc}#/\"][^\\s\\p{Cc}]{0,5}";
     let claim =
         (target(), server(), word(), word(), 0..10_u8).prop_map(|(target, server, key, value, which)| match which {
             0 => format!("get c2 {key} == {value}"),
