@@ -20,6 +20,10 @@ use crate::outcome::{
 };
 use crate::suite::Summary;
 
+/// How many lines of standard error are shown, from its beginning and from its end. A run shortens its failure itself, so
+/// only a verbose run or a long list of errors in a script has more.
+const STDERR_LINES_SHOWN: usize = 75;
+
 /// The heading of [`left_out_scripts`].
 pub(super) const LEFT_OUT: &str = "not run";
 
@@ -42,7 +46,7 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
         && evidence.records.is_some()
         && evidence.divergence.as_ref().is_some_and(|divergence| divergence.origin.is_some());
     let logs = if is_located { Vec::new() } else { visible_text(&evidence.logs) };
-    let messages = visible_text(stderr);
+    let messages = without_middle(visible_text(stderr));
     let mut details = Vec::new();
     // Warnings may precede the failure, and the log of a server that died may name the cause.
     if let Some(cause) = cause(outcome).map(|cause| visible(&cause))
@@ -78,6 +82,16 @@ pub(super) fn details(outcome: &CaseOutcome) -> Vec<Detail> {
         details.push(Detail::Output(logs));
     }
     details
+}
+
+/// Replaces the lines in the middle of a long text by their number.
+fn without_middle(mut lines: Vec<String>) -> Vec<String> {
+    let more = lines.len().saturating_sub(2 * STDERR_LINES_SHOWN);
+    // Replacing a single line would save nothing.
+    if more > 1 {
+        lines.splice(STDERR_LINES_SHOWN..STDERR_LINES_SHOWN + more, [format!("… {more} more lines")]);
+    }
+    lines
 }
 
 /// Returns the commands that accept, repeat and explain a case, each with its label. `shows` follow the one that

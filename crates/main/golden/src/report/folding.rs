@@ -32,12 +32,14 @@ struct FailureGroup<T> {
 #[derive(PartialEq, Eq)]
 struct Symptoms {
     status: CaseStatus,
+    /// The details have only the beginning and the end of a long output.
+    stderr: String,
     details: Vec<Detail>,
 }
 
 impl Symptoms {
     fn of(outcome: &CaseOutcome) -> Self {
-        let CaseOutcome { case, status, .. } = outcome;
+        let CaseOutcome { case, status, stderr, .. } = outcome;
         // Each script has its own golden files and errors, and each must be corrected at its own line.
         let is_of_servers =
             matches!(status, CaseStatus::Failed | CaseStatus::NodeFault) && outcome.differences.is_empty();
@@ -47,7 +49,11 @@ impl Symptoms {
             Detail::Sentence(sentence) => Detail::Sentence(general(&sentence)),
             difference @ Detail::Difference(_) => difference,
         };
-        Self { status: *status, details: details(outcome).into_iter().map(generalize).collect() }
+        Self {
+            status: *status,
+            stderr: general(stderr),
+            details: details(outcome).into_iter().map(generalize).collect(),
+        }
     }
 }
 
