@@ -84,7 +84,8 @@ fn short_help_fits_a_screen_and_says_where_the_other_options_are() {
 
 #[test]
 fn short_help_gives_each_subcommand_a_line() {
-    let (short, long) = (help(&["-h"]), help(&["help", "manual", "cli"]));
+    let short = help(&["-h"]);
+    let long = help(&["help", "manual", "cli"]);
     let listed = long.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
     let names = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).filter(|name| !name.is_empty());
     for name in names {

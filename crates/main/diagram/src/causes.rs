@@ -118,7 +118,10 @@ impl DrawnFinding {
             return diagram.reads[read].differing_writes(diagram);
         }
         let has_witnesses = !self.problems[self.main_problem()].witnesses.is_empty();
-        let Some(index) = self.operation(diagram).filter(|_| !has_witnesses) else { return Vec::new() };
+        if has_witnesses {
+            return Vec::new();
+        }
+        let Some(index) = self.operation(diagram) else { return Vec::new() };
         let DrawnRequest::Store(Operation::Get { key }) = &diagram.operations[index].request else { return Vec::new() };
         let writes_key =
             |other: &usize| diagram.operations[*other].written().is_some_and(|(written, _)| written == key);

@@ -254,7 +254,8 @@ fn data(diagram: &Diagram, view: &View) -> String {
         };
         let marks = message.marks.iter().fold(0, |marks, mark| marks | bit(mark));
         let ended = time_and_event(message.ended);
-        let (from, to) = (places[&message.from], places[&message.to]);
+        let from = places[&message.from];
+        let to = places[&message.to];
         let shown_type = message_types.type_of(message);
         let kind = type_places[shown_type];
         let port = if shown_type == message.kind { "" } else { &message.kind };

@@ -387,7 +387,8 @@ impl Reader {
         let explanation = line.explanation.clone();
         let may_compare =
             line.kind == "finding" && matches!(kind, FailureKind::Command | FailureKind::Divergence { .. });
-        let differing_read = self.diagram.last_differing_read(self.first_read_of_command).filter(|_| may_compare);
+        let differing_read =
+            if may_compare { self.diagram.last_differing_read(self.first_read_of_command) } else { None };
         self.diagram.findings.push(DrawnFinding {
             moment,
             line: line.script_line,
@@ -745,7 +746,7 @@ impl Reader {
         let (Some(number), Some(answer)) = (self.operations.remove(&client), line.answer) else { return Ok(()) };
         let operation = &mut self.diagram.operations[number];
         operation.ended = Some(moment);
-        operation.server = line.server.filter(|_| !line.server_assumed);
+        operation.server = if line.server_assumed { None } else { line.server };
         if kind_of(answer.get())? == "error" {
             let ErrorBody { code, text, .. } = serde_json::from_str(answer.get())?;
             operation.outcome = outcome_of_error(Some(code));

@@ -38,9 +38,10 @@ impl DrawnRead {
 
     /// Returns the indices of the last writes of the values in which the stores differ, in ascending order.
     pub(super) fn differing_writes(&self, diagram: &Diagram) -> Vec<usize> {
-        let Some(difference) = self.difference.as_ref().filter(|_| self.read.part == ReadPart::Store) else {
+        if self.read.part != ReadPart::Store {
             return Vec::new();
-        };
+        }
+        let Some(difference) = &self.difference else { return Vec::new() };
         let earlier = diagram.operations.partition_point(|operation| operation.begun.event < self.event);
         let last_write = |wanted: &String| {
             let is_wanted = |(key, value): (&Value, &Value)| {

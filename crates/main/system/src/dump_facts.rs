@@ -127,7 +127,8 @@ impl System {
         self.has_built_in_servers() || views.iter().any(|view| self.dumps.is_proven(*view))
     }
 
-    pub(crate) fn has_built_in_servers(&self) -> bool {
+    /// Returns whether the servers that start from now on run a built-in protocol.
+    pub fn has_built_in_servers(&self) -> bool {
         matches!(self.settings.server_program, ServerProgram::Protocol(_)) && !self.settings.has_own_machine()
     }
 

@@ -448,8 +448,8 @@ impl<'j> GradedRun<'j> {
         let reason = if self.outcome.stopped.is_some() { self.after_storm(&reason) } else { reason };
         let others = diagram.findings.iter().skip(1).map(|finding| self.without_paths(&finding.headline(&diagram)));
         // The reason of a run that was stopped is not its first failure.
-        let first =
-            self.outcome.failures.first().filter(|_| diagram.findings.first().is_some_and(|it| it.line.is_some()));
+        let is_of_line = diagram.findings.first().is_some_and(|finding| finding.line.is_some());
+        let first = if is_of_line { self.outcome.failures.first() } else { None };
         let lines = first.into_iter().flat_map(|failure| failure.details.losses.iter().chain(&failure.explanation));
         let explanation: Vec<_> = lines.map(|line| self.without_paths(line)).collect();
         Ok(failed_because(&reason, &explanation, others))

@@ -100,7 +100,9 @@ fn statistics(report: &SearchReport) -> String {
     if let Some(points) = &report.points {
         return text + &points.to_string();
     }
-    if let Some(tally) = report.tried.as_ref().filter(|_| report.schedules > 0) {
+    if report.schedules > 0
+        && let Some(tally) = &report.tried
+    {
         text += &format!("\n{tally}\n");
     }
     text + &format!("{}, states: {}\ndigest: {}\n", totals(report), report.states, report.digest)

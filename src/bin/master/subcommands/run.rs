@@ -229,7 +229,7 @@ fn run_parsed(
         after_run(&recording.record.nodes())?;
         recording.outcome.set(Some(outcome.clone()));
         let shows_count = outcome.failures.is_empty() || arguments.verbosity() == Verbosity::Full;
-        if let Some(unanswered) = outcome.unanswered.as_ref().filter(|_| shows_count) {
+        if shows_count && let Some(unanswered) = &outcome.unanswered {
             tell(format_args!("{UNANSWERED}{unanswered}"));
             if arguments.strict {
                 tell("undecided: --strict needs a response to every operation; put `!` before one that must time out");

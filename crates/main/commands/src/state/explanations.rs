@@ -184,8 +184,7 @@ impl Experiment {
     }
 
     fn runs_gossip(&self) -> bool {
-        let settings = self.system.settings();
-        let is_built_in = settings.server_program.spec().is_none() && !settings.has_own_machine();
+        let is_built_in = self.system.has_built_in_servers();
         is_built_in && self.consistency() == Consistency::Eventual && !self.system.joined_servers().is_empty()
     }
 

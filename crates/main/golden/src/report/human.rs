@@ -200,8 +200,10 @@ impl Reporter for HumanReporter {
         }
         let mut lines = suite_warnings(summary);
         lines.extend(summary.notes.iter().map(|note| format!("note: {note}")));
-        for (check, (case, reason)) in summary.skipped_checks.iter().filter(|_| self.is_verbose) {
-            lines.push(visible(&format!("note: `{check}` was skipped, first in {case}: {reason}")));
+        if self.is_verbose {
+            for (check, (case, reason)) in &summary.skipped_checks {
+                lines.push(visible(&format!("note: `{check}` was skipped, first in {case}: {reason}")));
+            }
         }
         if summary.has_denied_warnings() {
             lines.push(format!("failed: {DENIED_WARNINGS}"));

@@ -125,7 +125,7 @@ impl Viewer<'_> {
             return title.clone();
         }
         // Two saved runs may be of one script, and then only their directories tell them apart.
-        let script = recorded_title(run.source).filter(|_| self.arguments.other.is_none());
+        let script = if self.arguments.other.is_none() { recorded_title(run.source) } else { None };
         let mut title = script.unwrap_or_else(|| run.source.display().to_string());
         if let Some(seed) = run.seed {
             title += &format!(" seed {seed}");
