@@ -69,6 +69,13 @@ fn extra_word_after_a_quoted_value_is_rejected() {
     assert_output!(refused(format!("{NODES}put 2 title \"two words\" more\n")));
 }
 
+#[test]
+fn quotes_with_two_meanings_are_rejected() {
+    let lines = "put 2 \"k\" \"red\"\nexpect store all k != \"red\" # not quoted\nexpect store all \"k\" == ERR_KEY\n\
+                 expect store all k != \"red\" quoted\nexpect store all k != \"blue\"\n";
+    assert_output!(refused(format!("{NODES}{lines}")));
+}
+
 // Several things at once, and things that wait.
 
 #[test]

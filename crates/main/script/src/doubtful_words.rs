@@ -4,7 +4,7 @@
 //! Such keys and values are stored unchanged. There is one warning for each reason, with the first place and the number
 //! of further ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use splitbrain_core::base::input_text::{first_disguised, name_of_disguised};
 use splitbrain_core::finding::{Code, Finding};
@@ -16,7 +16,11 @@ use crate::source_line::SourceLine;
 
 /// The warnings about the keys and values of a script.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct DoubtfulWords(BTreeMap<Doubt, FirstOccurrence>);
+pub struct DoubtfulWords {
+    warnings: BTreeMap<Doubt, FirstOccurrence>,
+    /// The keys and values whose quotes a line in the courses' syntax has kept.
+    kept_quotes: BTreeSet<String>,
+}
 
 /// The reason why a word was probably not meant as it is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,7 +58,15 @@ impl DoubtfulWords {
         if line.is_mapped() && matches!(doubt, Doubt::Quotes | Doubt::OpenQuote) {
             return;
         }
+        if doubt == Doubt::Quotes {
+            self.kept_quotes.insert(word.to_owned());
+        }
         self.add(doubt, text, line);
+    }
+
+    /// Returns whether an earlier line has taken this word with its quotes.
+    pub(super) fn has_kept_quotes(&self, word: &str) -> bool {
+        self.kept_quotes.contains(word)
     }
 
     /// Checks a text in which a `$` may be meant as it is, such as a quoted one, for a `$` before a name for servers.
@@ -94,18 +106,18 @@ impl DoubtfulWords {
 
     fn add(&mut self, doubt: Doubt, text: String, line: &SourceLine<'_>) {
         let first = FirstOccurrence { line: line.number, text, more: 0 };
-        self.0.entry(doubt).and_modify(|first| first.more += 1).or_insert(first);
+        self.warnings.entry(doubt).and_modify(|first| first.more += 1).or_insert(first);
     }
 
     pub(super) fn change_lines(&mut self, change: impl Fn(usize) -> usize) {
-        for warning in self.0.values_mut() {
+        for warning in self.warnings.values_mut() {
             warning.line = change(warning.line);
         }
     }
 
     /// Returns the warnings in the order of the script.
     pub fn gaps(&self) -> impl Iterator<Item = Finding> {
-        let mut warnings: Vec<_> = self.0.values().collect();
+        let mut warnings: Vec<_> = self.warnings.values().collect();
         warnings.sort_by_key(|warning| warning.line);
         warnings.into_iter().map(move |FirstOccurrence { line, text, more }| {
             let more = if *more > 0 { format!(" (and {more} more like it)") } else { String::new() };

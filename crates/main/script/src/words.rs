@@ -184,6 +184,14 @@ impl<'l> Words<'l> {
         self.form == Form::Plain
     }
 
+    /// Continues at a byte of the next or the last word. A list that the last word has closed is open again.
+    pub(super) fn resume_at(&mut self, at: usize) {
+        self.at = at;
+        if self.form == Form::Closed {
+            self.form = Form::List;
+        }
+    }
+
     /// Returns the byte at which the comment after the last word begins, if there is one. Only valid when no word is
     /// left.
     pub(super) fn comment(&self) -> Option<usize> {

@@ -77,6 +77,8 @@ impl<T: Choices> ParameterKind for T {
 
     fn read<'r>(reader: &mut ArgumentReader<'r>, _name: &str, word: &Word<'r>) -> ReadValue<T::Chosen> {
         let choices = <T as Choices>::choices();
+        let has_argument = |name: &str| choices.iter().any(|choice| choice.word == name && choice.usage != name);
+        let word = &reader.cut_keyword(word, has_argument).unwrap_or_else(|| word.clone());
         match choices.iter().find(|choice| choice.word == word.text) {
             Some(choice) => (choice.read)(reader, word),
             None => {

@@ -161,7 +161,7 @@ parameter_kinds! {
     };
     /// All messages of a [`MessageSelector`], which must not have `next`.
     AllMessages: MessageSelector, Messages, |_| "[TYPE] A [->] B".to_owned() => |reader, _, word| {
-        if word.text == NEXT {
+        if word.text.split('=').next() == Some(NEXT) {
             let expected = "this command affects all matching messages; to release only some, use `deliver next`";
             let what = format!("cannot be used with `{}`", reader.typed);
             reader.refuse::<()>(word, &what, expected);
@@ -256,6 +256,7 @@ impl<'r> ArgumentReader<'r> {
     /// Parses links, optionally with the number and the type of messages before them.
     fn messages(&mut self, first: &Word<'r>) -> Option<MessageSelector> {
         const MISSING: &str = "[TYPE] A [->] B";
+        let first = &self.cut_keyword(first, |name| name == NEXT).unwrap_or_else(|| first.clone());
         let mut word = first.clone();
         let mut next = None;
         if first.text == NEXT {

@@ -90,7 +90,11 @@ impl<'r> ArgumentReader<'r> {
             last = Word::at(first.range.start, &self.line.text[first.range.start..self.words.end]);
         }
         let wanted = self.number_condition(&last)?;
-        let since = if self.peek().is_some_and(|word| word.text == SINCE) { Some(self.since_clause()?) } else { None };
+        let keyword = self.peek().filter(|word| word.text.split('=').next() == Some(SINCE));
+        let since = match keyword {
+            Some(keyword) => Some(self.since_clause(&keyword)?),
+            None => None,
+        };
         Some(MessageCountClaim { kind, links, wanted, since })
     }
 
@@ -103,8 +107,8 @@ impl<'r> ArgumentReader<'r> {
     }
 
     /// Parses `since NAME`, and returns the name.
-    fn since_clause(&mut self) -> Option<String> {
-        let keyword = self.next_word()?;
+    fn since_clause(&mut self, first: &Word<'r>) -> Option<String> {
+        let keyword = self.cut_keyword(first, |name| name == SINCE).or_else(|| self.next_word())?;
         let name = self.word_after(&keyword, "NAME")?;
         if !self.has_begun(&name) {
             return None;

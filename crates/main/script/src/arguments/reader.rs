@@ -83,6 +83,8 @@ pub struct ArgumentReader<'r> {
     pub(super) spaced_list: Option<SpacedList>,
     /// Whether quotes enclose keys and values, instead of being part of them.
     pub(crate) reads_quotes: bool,
+    /// The bytes of the quoted words that an earlier line has stored with their quotes.
+    pub(super) ambiguous_quotes: Vec<Range<usize>>,
     /// The results apart from the fields of the command.
     pub(crate) parsed: ParsedLine,
 }
@@ -134,6 +136,7 @@ impl<'r> ArgumentReader<'r> {
             diagnostics,
             first_end: None,
             spaced_list: None,
+            ambiguous_quotes: Vec::new(),
             reads_quotes: false,
             parsed,
         }
@@ -143,7 +146,7 @@ impl<'r> ArgumentReader<'r> {
     pub fn read(&mut self, fields: &mut [FieldReader<'_>]) {
         self.resolve_console_node();
         if self.read_in_order(fields) {
-            self.skip_quoted_mark();
+            self.read_quoted_mark();
             if self.command.nested.is_some() {
                 self.find_nested(fields.len());
             } else if self.has_mostly_keys() {
@@ -253,10 +256,12 @@ impl<'r> ArgumentReader<'r> {
         elements
     }
 
-    /// Skips the word that may follow the last key or value of a line with quotes.
-    fn skip_quoted_mark(&mut self) {
+    /// Parses the word that may follow the last key or value of a line with quotes. It removes any doubt about them.
+    fn read_quoted_mark(&mut self) {
         if self.reads_quotes && self.peek().is_some_and(|word| word.text == QUOTED) {
             self.next_word();
+        } else {
+            self.report_ambiguous_quotes();
         }
     }
 

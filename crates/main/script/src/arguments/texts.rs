@@ -13,6 +13,7 @@ use crate::arguments::kind::{ReadValue, parameter_kinds};
 use crate::arguments::reader::ArgumentReader;
 use crate::diagnostic::Diagnostic;
 use crate::excerpt::in_backquotes;
+use crate::quoting::{QUOTED, json_string};
 use crate::words::Word;
 
 parameter_kinds! {
@@ -65,10 +66,27 @@ impl ArgumentReader<'_> {
     }
 
     /// Returns the key or value that a word stands for, if that is not the word itself.
-    pub(super) fn quoted_datum(&self, word: &Word<'_>) -> Option<String> {
-        match &word.value {
-            Some(Value::Text(text)) => Some(text.to_string()),
-            _ => self.line.datum_at(word.range.start).map(str::to_owned),
+    pub(super) fn quoted_datum(&mut self, word: &Word<'_>) -> Option<String> {
+        let Some(Value::Text(text)) = &word.value else {
+            return self.line.datum_at(word.range.start).map(str::to_owned);
+        };
+        if self.diagnostics.warnings.has_kept_quotes(word.text) {
+            self.ambiguous_quotes.push(word.range.clone());
+        }
+        Some(text.to_string())
+    }
+
+    /// Reports the quoted words that are other strings here than in an earlier line. `!=` would hold for that alone.
+    pub(super) fn report_ambiguous_quotes(&mut self) {
+        for range in std::mem::take(&mut self.ambiguous_quotes) {
+            let word = &self.line.text[range.clone()];
+            let with_quotes = in_backquotes(&json_string(word));
+            let message = format!("{} has two meanings in this script", in_backquotes(word));
+            self.report(range, |_, place| {
+                Diagnostic::new(message, place)
+                    .label("these quotes enclose a string, but an earlier line with a bare number stores them too")
+                    .help(format!("add `{QUOTED}` to the earlier line, or write {with_quotes} here"))
+            });
         }
     }
 

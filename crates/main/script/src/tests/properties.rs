@@ -10,7 +10,7 @@ use splitbrain_core::store::Value;
 use test_series::case_count;
 
 use crate::tests::{NODES, TABLE};
-use crate::{Diagnostic, Source, SourceSpan, Statement, parse};
+use crate::{DiagnosticReport, Source, SourceSpan, Statement, parse};
 
 /// Generates a valid line: its name and its words.
 pub(super) fn valid_line() -> impl Strategy<Value = (String, Vec<String>)> {
@@ -269,10 +269,15 @@ pub(super) fn lies_within(source: &Source, place: SourceSpan) -> bool {
     source.lines().any(|line| line.number == place.line && line.text.get(place.range()).is_some())
 }
 
-pub(super) fn all_lie_within(source: &Source, mistakes: &[Diagnostic]) -> bool {
-    mistakes.iter().all(|mistake| {
+fn all_lie_within(source: &Source, report: &DiagnosticReport) -> bool {
+    // The places of an expanded script have other numbers than their lines in the file.
+    let written = |place: SourceSpan| match report.written.get(&place.line) {
+        Some((_, line)) => SourceSpan { line: *line, ..place },
+        None => place,
+    };
+    report.shown().iter().all(|mistake| {
         let also = mistake.also.iter().map(|(place, _)| *place);
-        also.chain([mistake.place]).all(|place| lies_within(source, place))
+        also.chain([mistake.place]).all(|place| lies_within(source, written(place)))
     })
 }
 
@@ -392,15 +397,20 @@ pub(super) fn check(bytes: &[u8]) {
         Ok(source) => source,
         Err(mistakes) => {
             let source = Source::empty("a.txt").with_text(decode(bytes).unwrap_err().text);
-            assert!(all_lie_within(&source, mistakes.shown()), "{mistakes}");
+            assert!(all_lie_within(&source, &mistakes), "{mistakes}");
             // The parser gets the rest, so that such cases test it too.
             source
         }
     };
     match parse(&TABLE, &source) {
         Ok(script) => assert!(script.statements.iter().all(|statement| lies_within(&source, statement.place))),
-        Err(mistakes) => assert!(all_lie_within(&source, mistakes.shown()), "{mistakes}"),
+        Err(mistakes) => assert!(all_lie_within(&source, &mistakes), "{mistakes}"),
     }
+}
+
+#[test]
+fn an_error_of_an_expansion_lies_within_its_own_line() {
+    check("é$\n}".as_bytes());
 }
 
 proptest! {

@@ -77,14 +77,20 @@ impl<'r> ArgumentReader<'r> {
     fn next_name(&mut self) -> Option<Word<'r>> {
         // Even without a further word, parsing finds the comment or the missing parenthesis.
         let Some(word) = self.peek() else { return self.next_word() };
-        let is_keyword = |name: &str| self.command.parameters.iter().any(|known| known.keyword() == Some(name));
-        match word.text.split_once('=') {
-            Some((keyword, _)) if is_keyword(keyword) => {
-                self.words.at = word.range.start + keyword.len() + 1;
-                Some(Word::at(word.range.start, keyword))
-            }
-            Some(_) | None => self.next_word(),
-        }
+        let parameters = &self.command.parameters;
+        let is_keyword = |name: &str| parameters.iter().any(|known| known.keyword() == Some(name));
+        self.cut_keyword(&word, is_keyword).or_else(|| self.next_word())
+    }
+
+    /// Returns the keyword of a word such as `within=5s`, if it has one. Its value is then parsed next.
+    pub(in crate::arguments) fn cut_keyword(
+        &mut self,
+        word: &Word<'r>,
+        is_keyword: impl Fn(&str) -> bool,
+    ) -> Option<Word<'r>> {
+        let (keyword, _) = word.text.split_once('=').filter(|(keyword, _)| is_keyword(keyword))?;
+        self.words.resume_at(word.range.start + keyword.len() + 1);
+        Some(Word::at(word.range.start, keyword))
     }
 
     /// Parses the argument after the keyword of the parameter with this index. Returns whether there is one, and reports it
