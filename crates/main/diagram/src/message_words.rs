@@ -3,6 +3,8 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::de::{DeserializeOwned, IgnoredAny};
+
 use crate::columns::View;
 use crate::{Diagram, DrawnMessage};
 
@@ -13,15 +15,30 @@ const MAX_WORD_BYTES: usize = 32;
 
 /// Returns the word with which a text begins. Of a JSON object it returns the `type`, as for the messages of nodes.
 pub(super) fn first_word(text: &str) -> Option<String> {
-    let text = if text.starts_with('{') { type_field(text)? } else { text };
+    let text = if text.starts_with('{') { &type_field(text)? } else { text };
     let word = text.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '-').next()?;
     (word.starts_with(char::is_alphabetic) && word.len() <= MAX_WORD_BYTES).then(|| word.to_owned())
 }
 
-/// Returns the text from the value of the first field `type` on. The object may be cut off, so it is not parsed.
-fn type_field(object: &str) -> Option<&str> {
-    let (_, rest) = object.split_once("\"type\":")?;
-    rest.trim_start().strip_prefix('"')
+/// Returns the field `type` of an object. The object may be cut off, so it is parsed only up to that field.
+fn type_field(object: &str) -> Option<String> {
+    let mut rest = object.strip_prefix('{')?;
+    loop {
+        let (key, after_key) = leading_json::<String>(rest)?;
+        let value = after_key.strip_prefix(':')?;
+        if key == "type" {
+            return leading_json(value).map(|(kind, _)| kind);
+        }
+        let (IgnoredAny, after_value) = leading_json(value)?;
+        rest = after_value.strip_prefix(',')?;
+    }
+}
+
+/// Returns the JSON value with which a text begins, and what follows it.
+fn leading_json<T: DeserializeOwned>(text: &str) -> Option<(T, &str)> {
+    let mut values = serde_json::Deserializer::from_str(text).into_iter();
+    let value = values.next()?.ok()?;
+    Some((value, text[values.byte_offset()..].trim_start()))
 }
 
 /// The types of the messages of a run.
@@ -72,6 +89,7 @@ mod tests {
             ("ACCEPT_OK|3", Some("ACCEPT_OK")),
             ("HTTP/1.1 200 OK", Some("HTTP")),
             (r#"{"term": 2, "type": "vote", "log": [ (900 B)"#, Some("vote")),
+            (r#"{"entries":[{"type":"put"}],"type":"append"}"#, Some("append")),
             (r#"{"term": 2}"#, None),
             ("(17 B)", None),
             ("12 13", None),

@@ -155,9 +155,11 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
     let on_page = |index: &usize| sent.binary_search(index).ok();
     let mut explained: BTreeSet<_> = view.past.iter().map(|past| past.operation).collect();
     let mut losses: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for finding in diagram.findings.iter().take(EXPLAINED_FINDINGS) {
+    let first_findings = diagram.findings.iter().take(EXPLAINED_FINDINGS);
+    let related_writes: Vec<_> = first_findings.map(|finding| finding.related_writes(diagram)).collect();
+    for (finding, writes) in diagram.findings.iter().zip(&related_writes) {
         explained.extend(finding.operation(diagram));
-        for index in finding.related_writes(diagram) {
+        for &index in writes {
             let lost = lost_effects(diagram, &diagram.operations[index], finding.moment);
             losses.insert(index, lost.iter().filter_map(on_page).collect());
         }
@@ -179,19 +181,20 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
         let past = past(diagram, index);
         (index, json!({"steps": past.steps, "lost": past.lost.iter().filter_map(on_page).collect::<Vec<_>>()}))
     };
-    let finding = |finding: &DrawnFinding| {
+    let finding = |(index, finding): (usize, &DrawnFinding)| {
+        let writes = related_writes.get(index).map_or(&[][..], Vec::as_slice);
         let DrawnFinding { moment, line, text, problems, explanation, differing_read } = finding;
         let (headline, operation) = (finding.headline(diagram), finding.operation(diagram));
         json!({
             "event": moment.event, "wrongAt": finding.wrong_moment(diagram).event, "line": line, "text": text,
             "headline": headline, "problems": problems, "main": finding.main_problem(), "operation": operation,
-            "explanation": explanation, "read": differing_read, "writes": finding.related_writes(diagram),
+            "explanation": explanation, "read": differing_read, "writes": writes,
         })
     };
     let to = Some(view.to).filter(|to| *to != Time(u64::MAX));
     let why = view.past.as_ref().map(|past| past.operation);
     json!({
-        "findings": diagram.findings.iter().map(finding).collect::<Vec<_>>(),
+        "findings": diagram.findings.iter().enumerate().map(finding).collect::<Vec<_>>(),
         "pasts": explained.into_iter().map(past_of).collect::<BTreeMap<_, _>>(),
         "losses": losses,
         "view": {

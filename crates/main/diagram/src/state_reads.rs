@@ -33,7 +33,11 @@ pub struct StateDifference {
 
 impl DrawnRead {
     pub(super) fn new(event: u64, read: StateRead) -> Self {
-        Self { event, difference: first_difference(&read.servers), read }
+        let difference = match read.part {
+            ReadPart::Store => first_difference(&read.servers),
+            ReadPart::Chain => first_difference(&from_common_height(&read.servers)),
+        };
+        Self { event, read, difference }
     }
 
     /// Returns the indices of the last writes of the values in which the stores differ, in ascending order.
@@ -52,6 +56,21 @@ impl DrawnRead {
         let writes: BTreeSet<_> = difference.values.iter().flatten().filter_map(last_write).collect();
         writes.into_iter().collect()
     }
+}
+
+/// Returns chains without the blocks that some server has compacted. A chain need not begin at the first block.
+fn from_common_height(chains: &[ServerDump]) -> Vec<ServerDump> {
+    let height_of = |(height, _): &(String, String)| height.parse::<u64>().ok();
+    let first_height = chains.iter().filter_map(|chain| height_of(chain.entries.first()?)).max();
+    let shorten = |chain: &ServerDump| {
+        let skipped = chain.entries.iter().take_while(|block| height_of(block) < first_height).count();
+        ServerDump {
+            node: chain.node,
+            count: chain.count.saturating_sub(skipped),
+            entries: chain.entries[skipped..].to_vec(),
+        }
+    };
+    chains.iter().map(shorten).collect()
 }
 
 fn first_difference(dumps: &[ServerDump]) -> Option<StateDifference> {
@@ -103,6 +122,12 @@ mod tests {
             let expected = StateDifference { name: name.to_owned(), values };
             assert_eq!(first_difference(&[dump(one, 0), dump(other, 0)]), Some(expected));
         }
+    }
+
+    #[test]
+    fn chains_are_compared_by_height() {
+        let chains = from_common_height(&[dump("9=a 10=b 11=c", 0), dump("10=b 11=d", 0)]);
+        assert_eq!(first_difference(&chains).unwrap().name, "11");
     }
 
     #[test]

@@ -192,7 +192,10 @@ function drawOperations(first, last) {
     // These are drawn last, and however little room they have.
     if (isNamed(place)) named.push([place, from, Math.max(to, from + 4)]);
     else if (isHiddenOperation(place) || (view.isFolded[begun] && view.isFolded[done])) continue;
-    else if (to >= drawn[client] + 0.7) others.push([place, from, (drawn[client] = to)]);
+    else if (to >= drawn[client] + 0.7) {
+      others.push([place, from, to]);
+      drawn[client] = to;
+    }
   }
   const bars = [...others, ...named];
   bars.forEach((bar) => drawOperation(...bar));

@@ -20,6 +20,11 @@ function readFaults(rows) {
     rowEnds[row] = last < 0 ? run.last : last;
     return { first, last: rowEnds[row], kind, text, links, nodes, row };
   });
+  const nextInRows = [];
+  for (const fault of [...run.faults].reverse()) {
+    fault.nextInRow = nextInRows[fault.row];
+    nextInRows[fault.row] = fault;
+  }
   run.faultRows = Math.min(rowEnds.length, MOST_FAULT_ROWS);
 }
 
@@ -132,7 +137,7 @@ function drawFaultBars(first, last) {
   const { top, depth } = faultBars();
   let written = area.start - 10, unnamed = 0;
   const shown = faultsBetween(first, last);
-  for (const [index, place] of shown.entries()) {
+  for (const place of shown) {
     const fault = run.faults[place], [start, end] = pixelsOf(fault), text = visibleText(fault.text);
     if (fault.row >= MOST_FAULT_ROWS) {
       unnamed++;
@@ -144,8 +149,7 @@ function drawFaultBars(first, last) {
     context.globalAlpha = 1;
     context.fillRect(start, across, 2, depth - 1);
     // The name of a short fault continues after its bar, up to the next fault in its row.
-    const next = shown.find((other, position) => position > index && run.faults[other].row === fault.row);
-    const limit = next === undefined ? area.end + 10 : pixelsOf(run.faults[next])[0];
+    const limit = Math.min(area.end + 10, fault.nextInRow ? pixelsOf(fault.nextInRow)[0] : Infinity);
     if (!view.isDown) write(text, [start + 5, across + depth / 2], colours.ink, limit - start - 8);
     // With time down, the command at the beginning of a fault names it as long as that is in sight.
     else if (start < area.start && written + LINE < end) {

@@ -9,7 +9,7 @@
 /** @typedef {{first: number, last: number}} Fold The events between `first` and `last` get no room. */
 
 // The length of a fold, and the most room that stays on each side of a landmark, in units of the scale.
-const FOLD_LENGTH = 5, MOST_FOLD_MARGIN = 24;
+const FOLD_LENGTH = 5, MAX_FOLD_MARGIN = 24;
 // The fewest pixels for a unit at which a frame needs no more folds.
 const LEAST_FRAMED_UNIT = 10;
 // The part of the diagram that the landmarks may span, and where the last one stands.
@@ -48,7 +48,7 @@ function setFolds(folds) {
  */
 function foldsThatSave(excess, landmarks) {
   const saving = ({ first, last }) => view.scale[last] - view.scale[first] - FOLD_LENGTH;
-  for (let margin = MOST_FOLD_MARGIN; ; margin--) {
+  for (let margin = MAX_FOLD_MARGIN; ; margin--) {
     const gaps = landmarks.slice(1).map((next, index) => ({
       first: eventBefore(view.scale[landmarks[index]] + margin),
       last: firstAtLeast(view.scale, view.scale[next] - margin),

@@ -26,7 +26,8 @@ function changesOfWork() {
     // A command at a server does not explain the messages of that server.
     if (run.nodes[client][1] === "server") return;
     const end = run.done[place] < 0 ? run.last : run.done[place] + 1;
-    const turn = isProbe(place) ? end : Math.max(run.begun[place], operation[LAST_REQUEST]);
+    const lastAttempt = isNamed(place) ? run.begun[place] : Math.max(run.begun[place], operation[LAST_REQUEST]);
+    const turn = isProbe(place) ? end : lastAttempt;
     const add = (kind, from, to) => changes.push({ event: from, client, kind, change: 1 }, { event: to, client, kind, change: -1 });
     add("probing", run.begun[place], turn);
     add("working", turn, end);

@@ -12,7 +12,7 @@
  */
 
 // How many blocks of a chain are shown at first.
-const MOST_BLOCKS_AT_FIRST = 4;
+const MAX_BLOCKS_AT_FIRST = 4;
 
 /**
  * Returns the last read of a server up to an event, or else its next one. Reads of another process lifetime do not count.
@@ -24,10 +24,10 @@ const MOST_BLOCKS_AT_FIRST = 4;
 function nearestRead(node, part, event) {
   const { events, values } = run.histories[node].life;
   const starts = events.filter((_, place) => values[place].what === "started");
-  const birth = starts.findLast((start) => start <= event);
-  const rebirth = starts.find((start) => start > event) ?? Infinity;
+  const lastStart = starts.findLast((start) => start <= event);
+  const nextStart = starts.find((start) => start > event) ?? Infinity;
   const isOfServer = (read) => read.servers.some((dump) => dump.node === run.nodes[node][0]);
-  const reads = run.reads.filter((read) => read.part === part && read.event > birth && read.event <= rebirth && isOfServer(read));
+  const reads = run.reads.filter((read) => read.part === part && read.event > lastStart && read.event <= nextStart && isOfServer(read));
   return reads.findLast((read) => read.event <= event) ?? reads[0];
 }
 
@@ -62,7 +62,7 @@ function showDump({ at, part, servers, difference }, node, most) {
  * @returns {HTMLElement[]}
  */
 function showReads(node, event, isOpen) {
-  return Object.entries({ chain: MOST_BLOCKS_AT_FIRST, store: MOST_KEYS_AT_FIRST }).flatMap(([part, most]) => {
+  return Object.entries({ chain: MAX_BLOCKS_AT_FIRST, store: MOST_KEYS_AT_FIRST }).flatMap(([part, most]) => {
     const read = nearestRead(node, part, event);
     return read ? [showDump(read, node, isOpen ? MOST_KEYS : most)] : [];
   });
