@@ -20,6 +20,10 @@ impl Generator for ServersUnderTest {
 
     fn shrink(&self, found: Counterexample, context: &SearchContext<'_>) -> Result<NamedFailure, SearchError> {
         let found = found.shrunk_against_correct_servers(*self, context.interruption, &|plan| {
+            // Even an interrupted run parses its script, and thousands of attempts may be left.
+            if context.is_over() {
+                return None;
+            }
             (context.notify)(CampaignEvent::Attempt);
             run_schedule(&plan.to_string(), *self, context.interruption).failure
         });
