@@ -48,6 +48,13 @@ fn the_first_test_passes_and_the_workflow_is_that_of_the_guide() {
 }
 
 #[test]
+fn a_project_without_scripts_gets_a_test_with_its_workflow() {
+    let folder = Project::with_files(&[("snapshots/screen.png", "")]);
+    assert_eq!(init(&folder, &["--source", SOURCE]), 0);
+    assert_eq!(folder.names("scripts"), ["failover.yaml"]);
+}
+
+#[test]
 fn without_a_source_init_writes_no_workflow_and_names_the_command_that_adds_it() {
     for options in [&[][..], &["--suite", "eventual"]] {
         let folder = repository(&[]);

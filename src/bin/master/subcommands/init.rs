@@ -52,7 +52,8 @@ pub fn init(
         refuse_other_workflow(&workflow, source)?;
     }
     // A project that asks only for its workflow must not get a test that it has deleted, or that its system would fail.
-    let is_only_workflow = source.is_some() && suite.is_none() && exists(&project.join(SNAPSHOTS));
+    let has_tests = exists(&project.join(SCRIPTS)) && exists(&project.join(SNAPSHOTS));
+    let is_only_workflow = source.is_some() && suite.is_none() && has_tests;
     let mut paragraphs = Vec::new();
     if !is_only_workflow {
         let commands = write_tests(project, suite)?;
