@@ -166,8 +166,8 @@ fn a_check_fails_schedules_only_while_it_is_switched_on() {
         .without_checks(&[Converged, ScheduleCheck::Durable, Linearizable])
         .run(script)
         .assert_passed();
-    assert!(silent.run(script).printed.contains("progress: holds"));
-    assert!(!silent.without_checks(&[Progress]).run(script).printed.contains("progress"));
+    assert!(silent.run(script).transcript.contains("progress: holds"));
+    assert!(!silent.without_checks(&[Progress]).run(script).transcript.contains("progress: holds"));
 }
 
 #[test]

@@ -100,3 +100,86 @@ fn servers_whose_logs_end_alike_share_a_line() {
     assert_eq!(printed.matches("has no leader").count(), 1, "{printed}");
     assert!(printed.contains("the end of the log of s1 (those of s2, s3 end alike)"), "{printed}");
 }
+
+#[test]
+fn a_failed_run_says_so_after_checks_that_hold() {
+    let printed = screen_of_script("cluster servers=1 clients=1\nput c1 x 1\nexpect get c1 x == 2\nverify all\n");
+    assert!(printed.contains("all: holds"), "{printed}");
+    assert!(printed.contains("the run has failed as shown above"), "{printed}");
+}
+
+#[test]
+fn a_pass_of_all_checks_is_one_line() {
+    let project = Project::with_script("cluster servers=3 clients=1 protocol=raft\nput c1 x 1\nverify all\n");
+    assert_eq!(screen_of(&project, &["s.txt"]).matches(": holds").count(), 1);
+    assert!(golden(&project.run(&["-v", "s.txt"], "")).contains("linearizable: holds"));
+}
+
+#[test]
+fn a_client_without_a_server_gets_no_advice_about_gossip() {
+    let printed = screen_of_script("cluster servers=2 clients=1\nput c1 x 1\ncrash s1\nexpect get c1 x == 1\n");
+    assert!(printed.contains("`restart s1`") && !printed.contains("stabilize"), "{printed}");
+}
+
+#[test]
+fn a_loss_is_blamed_on_the_disk_that_has_lied() {
+    let lines = "disk all lie\nput c1 x 1\ncrash all\nrestart all\nexpect get c1 x == 1";
+    let printed = screen_of_script(&format!("cluster servers=3 clients=1 protocol=raft\n{lines}\n"));
+    assert!(printed.contains("the crash of s1, s2, s3 lost data after `disk lie`"), "{printed}");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_program_that_has_synced_is_not_blamed_for_a_disk_that_has_lied() {
+    let write = "exec s1 \"sh -c 'echo 1 >{data}/log; sync {data}/log'\"";
+    let project = project_with_crash(&format!("disk s1 lie\n{write}\ncrash s1\nrestart s1\nexpect alive s1"));
+    let printed = screen_of(&project, &["scripts/s.txt"]);
+    assert!(printed.contains("after `disk lie`") && !printed.contains("fsync"), "{printed}");
+}
+
+#[test]
+fn many_notes_of_one_kind_hide_no_failure() {
+    let puts: String = (0..30).map(|key| format!("put c1 k{key} v\n")).collect();
+    let printed = screen_of_script(&format!("cluster servers=2 clients=2\nkill s1\n{puts}expect get c2 k1 == v\n"));
+    assert!(printed.contains("further notes") && printed.contains("`expect get c2 k1 == v` failed"), "{printed}");
+}
+
+#[test]
+fn a_negation_shows_the_line_that_matches_once_for_all_servers() {
+    let lines = "repeat 20 as i\n  put c1 k$i v\nend\nput c1 z secret\nstabilize\nexpect not store all contains secret";
+    insta::assert_snapshot!(screen_of_script(&format!("cluster servers=9 clients=1 protocol=raft\n{lines}\n")));
+}
+
+#[test]
+fn a_client_whose_messages_are_dropped_is_not_called_connected() {
+    let printed = screen_of_script("cluster servers=3 clients=1 protocol=raft\ndrop c1 *\nmust put c1 x 2\n");
+    assert!(printed.contains("faults at that time: `drop") && !printed.contains("not cut off"), "{printed}");
+}
+
+#[test]
+fn an_error_does_not_pass_for_a_value_of_its_name() {
+    for check in ["isolate c1\nexpect get c1 x == ERR_TIMEOUT", "expect store s2 y == ERR_KEY"] {
+        let writes = "cut s1 s2\nput c1 x ERR_TIMEOUT\nput c1 y ERR_KEY";
+        let printed = screen_of_script(&format!("cluster servers=2 clients=1\n{writes}\n{check}\n"));
+        assert!(printed.starts_with("exit code: 5") && printed.contains("also written that"), "{printed}");
+    }
+}
+
+#[test]
+fn a_change_in_several_golden_files_is_shown_once() {
+    let script = |value: &str| format!("cluster servers=1 clients=1\nput c1 x {value}\nsnapshot end\n");
+    let project = Project::with_files(&[("scripts/s.txt", &script("old"))]);
+    project.run(&["test", "--accept"], "");
+    project.write("scripts/s.txt", script("new"));
+    let printed = golden(&project.master(&["test"]).env_remove(ALL_FAILURES).output().unwrap());
+    assert!(printed.contains("+  x: new") && printed.contains("-v shows this diff too"), "{printed}");
+}
+
+#[needs(ptrace)]
+#[test]
+fn a_rejected_argument_shows_above_a_long_usage_text() {
+    let server = "echo 'unknown flag -x'; echo Usage:; for i in $(seq 40); do echo \"  -flag$i\"; done; exit 2\n";
+    let script = "run \"sh server.sh\" network=ip ready=up\ncluster servers=1\n";
+    let printed = screen_of(&Project::with_files(&[("server.sh", server), ("s.txt", script)]), &["s.txt"]);
+    assert!(printed.contains("| unknown flag -x"), "{printed}");
+}

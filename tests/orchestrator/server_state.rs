@@ -44,7 +44,7 @@ fn expectations_fail_on_wrong_or_unknown_state() {
             ("kill old\nexpect not alive all", 1, "is alive"),
             ("expect leader != old within 1s", 1, "the leader is"),
             ("expect leader count < 1", 1, "1 leader"),
-            ("expect chain all length > 1", 1, "s3 has 1 block"),
+            ("expect chain all length > 1", 1, "s1 has 1 block (likewise s2, s3)"),
             ("isolate old\nput c1 a 2\nexpect store all a != 1", 1, "has `1`"),
             ("isolate old\nput c1 a 2\nexpect chain leader prefix-of old", 1, "not a prefix"),
             ("expect store s1 a != '1'", 5, "punctuation"),

@@ -76,7 +76,7 @@ fn client_without_a_server_gets_a_reconnect_hint() {
         for operation in ["get c7 x", "put c7 x 1"] {
             let broken = format!("{servers}{faults}\n{operation}\n");
             let Outcome { transcript, reported, .. } = run(&broken);
-            assert!(reported.contains(&format!("; to reconnect it, use {advice}\n")), "{broken}{reported}");
+            assert!(reported.contains(&format!(", use {advice}\n")), "{broken}{reported}");
             assert!(transcript.contains("ERR_NO_SERVER") && !transcript.contains("reconnect"), "{transcript}");
             let commands: Vec<_> = advice.split('`').skip(1).step_by(2).collect();
             let fixed = run(&format!("{broken}{}\nmust put c7 y 2\nexpect get c7 y == 2\n", commands.join("\n")));

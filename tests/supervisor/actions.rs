@@ -157,3 +157,17 @@ exec all "test ! -e /tmp/broken"
     assert!(report.contains("may upgrade s") && report.contains("faults: upgrades\n"), "{report}");
     assert!(!report.contains("perform"), "{report}");
 }
+
+#[needs(ptrace)]
+#[test]
+fn a_client_returns_to_a_server_whose_program_has_exited() {
+    let system = r#"run "sh -c 'until [ -e /tmp/exit ]; do sleep 1; done; rm /tmp/exit'" network=ip restart=always \
+  agreement eventual read="sh -c 'echo red' {key}" write="true {key} {value}"
+upgrade "sleep infinity"
+cluster servers=1 clients=1
+put c1 x red
+"#;
+    for lines in ["stop s1\nrestart s1", "upgrade s1", "exec s1 \"touch /tmp/exit\"\nwait 10s"] {
+        assert_ends(project().path(), &format!("{system}{lines}\nexpect get c1 x == red\n"), 0, "");
+    }
+}

@@ -98,3 +98,16 @@ fn a_probe_replaces_no_adapter_that_is_slow_or_on_a_client() {
     let stuck = format!("{ADAPTER}exec s1 \"touch /tmp/hang\"\nworkload lin-kv rate=0\nprobe\n");
     assert_ends(project.path(), &stuck, 0, "an adapter of s1 was killed and started again");
 }
+
+#[needs(python3, ptrace)]
+#[test]
+fn the_requests_of_a_probe_are_marked_in_the_trace() {
+    let project = project();
+    let probes_of = |end: &str| {
+        project.run(&["--out", end], format!("{ADAPTER}workload lin-kv time=1s\nwait 2s\n{end}\n"));
+        let trace = project.read(&format!("{end}/trace.jsonl"));
+        trace.lines().filter(|line| line.contains(r#""purpose":"probe""#) && line.contains(r#""workload""#)).count()
+    };
+    assert_eq!(probes_of("heal"), 0);
+    assert!(probes_of("probe") > 0);
+}

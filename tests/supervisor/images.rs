@@ -234,6 +234,25 @@ fn what_cannot_work_is_refused() {
     }
 }
 
+#[needs(busybox, tar, namespaces, ptrace)]
+#[test]
+fn an_upgraded_server_runs_the_command_of_its_new_image_on_its_old_volume() {
+    let project = project_with_root();
+    for version in ["old", "new"] {
+        let command = format!("echo {version} >>/db/starts; sync; echo up; sleep 999");
+        save(&project, &format!("{version}.tar"), &json!({"Cmd": ["sh", "-c", command], "Volumes": {"/db": {}}}));
+    }
+    let script = r#"
+        run "" image=old.tar ready=up
+        upgrade "" image=new.tar
+        cluster servers=2
+        upgrade s1
+        exec s1 "cat /db/starts"
+        exec s2 "cat /db/starts"
+    "#;
+    assert_eq!(stdout_of(&run(&project, &["s.txt"], script)), "old\nnew\nold\n");
+}
+
 #[needs(busybox, namespaces, ptrace)]
 #[test]
 fn an_upgrade_that_would_have_no_effect_is_reported() {

@@ -77,6 +77,6 @@ fn a_gateway_reads_at_a_replica_if_the_agreement_is_eventual() {
     let script = "run \"sh server.sh {name} {data}\" agreement eventual port=6379 gateway=redis\n\
                   cluster servers=2 clients=2\nput c1 a 1\nstabilize\nget c2 a\nverify all\n";
     let output = run(&Project::with_files(&[("server.sh", server)]), script);
-    assert_says(&output, 0, "stdout:\na:1\nconverged: holds");
+    assert_says(&output, 0, "stdout:\na:1\nall: holds: 1 check");
     assert!(!output.contains("warning"), "{output}");
 }

@@ -29,7 +29,7 @@ const OPERATIONS: &str = "cluster servers=2 clients=2\nmust put c1 x 1\nmust get
 #[test]
 fn a_stale_read_breaks_only_the_promise_of_consensus() {
     let script = format!("{OPERATIONS}verify all");
-    assert_says(&run(&project_with("ordered", "none"), &script), 0, "x:ERR_KEY\nx:1\nordered: holds");
+    assert_says(&run(&project_with("ordered", "none"), &script), 0, "x:ERR_KEY\nx:1\nall: holds");
     assert_says(&run(&project_with("consensus", "none"), &script), 1, "is not linearizable");
     assert_says(&run(&project_with("ordered", "none"), OPERATIONS), 0, "x:1\n");
     assert_says(&run(&project_with("ordered", "none"), &format!("{OPERATIONS}verify linearizable")), 1, "linearizable");

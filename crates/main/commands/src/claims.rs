@@ -66,6 +66,12 @@ impl CheckResult {
         Self::undecided(GapKind::Inconclusive, found)
     }
 
+    /// Creates the result of a check that would pass only because a written value has the name of an error.
+    pub fn depending_on_error_name(name: &str) -> Self {
+        let found = format!("the error {name}, but the script has also written that as a value; write another value");
+        Self::undecided(GapKind::Inconclusive, found)
+    }
+
     /// Creates the result of a condition on a text. `found` describes that text.
     pub fn of_text(wanted: &TextCondition, text: &str, found: String) -> Self {
         match (wanted.decide(text), wanted) {
@@ -110,10 +116,14 @@ pub fn check_claim(
         Claim::LeaderCount(wanted) => Ok(check_leader_count(experiment, *wanted)),
         Claim::Leader(_) => Ok(check_leader(experiment, |leader| servers.contains(&leader))),
         Claim::OtherLeader(_) => Ok(check_leader(experiment, |leader| !servers.contains(&leader))),
-        Claim::Term(_, wanted) => check_each(servers, |server| check_term(experiment, server, *wanted)),
+        Claim::Term(_, wanted) => {
+            check_each(experiment, servers, |experiment, server| check_term(experiment, server, *wanted))
+        }
         Claim::LeaderTerm(wanted) => Ok(check_leader_term(experiment, *wanted)),
-        Claim::Alive(_) => check_each(servers, |server| Ok(check_alive(experiment, server))),
-        Claim::Store { key, wanted, .. } => check_each(servers, |server| check_value(experiment, server, key, wanted)),
+        Claim::Alive(_) => check_each(experiment, servers, |experiment, server| Ok(check_alive(experiment, server))),
+        Claim::Store { key, wanted, .. } => {
+            check_each(experiment, servers, |experiment, server| check_value(experiment, server, key, wanted))
+        }
         Claim::Printed(PrintedPart::Leader, _, wanted) => {
             let leader = printed_leader(experiment);
             let result = match experiment.cluster().leader() {
@@ -123,9 +133,11 @@ pub fn check_claim(
             Ok(result.with_state(reported_roles(experiment), "server"))
         }
         Claim::Printed(part, _, wanted) => {
-            check_each(servers, |server| check_printed(experiment, server, *part, wanted))
+            check_each(experiment, servers, |experiment, server| check_printed(experiment, server, *part, wanted))
         }
-        Claim::ChainLength(_, wanted) => check_each(servers, |server| check_length(experiment, server, *wanted)),
+        Claim::ChainLength(_, wanted) => {
+            check_each(experiment, servers, |experiment, server| check_length(experiment, server, *wanted))
+        }
         Claim::Answered(name) => Ok(check_answered(experiment, name)),
         Claim::Prefix(_) => match *servers {
             [part, whole] if part == whole => {
@@ -231,26 +243,59 @@ fn can_see_roles(experiment: &Experiment) -> bool {
 
 /// Checks a claim about each of some servers. If it holds for only some, neither it nor its negation passes.
 fn check_each(
+    experiment: &mut Experiment,
     servers: &[NodeName],
-    mut check: impl FnMut(NodeName) -> Result<CheckResult, RunError>,
+    mut check: impl FnMut(&mut Experiment, NodeName) -> Result<CheckResult, RunError>,
 ) -> Result<CheckResult, RunError> {
-    let results = servers.iter().map(|server| check(*server)).collect::<Result<Vec<_>, _>>()?;
+    let results = servers.iter().map(|server| check(experiment, *server)).collect::<Result<Vec<_>, _>>()?;
     if let Some(undecided) = results.iter().find(|result| result.gap.is_some()) {
         return Ok(undecided.clone());
     }
     let Some(first) = results.first() else { return Ok(CheckResult::unknown(NO_SERVER)) };
     let holds = if results.iter().all(|result| result.holds == first.holds) { first.holds } else { None };
-    let found: Vec<_> = results.iter().map(|result| result.found.as_str()).collect();
+    let names = servers.iter().map(|server| experiment.render(server));
+    let groups = group_alike(names.zip(&results));
+    let found: Vec<_> = groups.iter().map(AlikeServers::found).collect();
     let summary = CheckResult { holds, ..CheckResult::unknown(format!("that {}", found.join(", "))) };
     if results.iter().all(|result| result.subject == first.subject && result.state == first.state) {
         return Ok(CheckResult { state: first.state.clone(), subject: first.subject.clone(), ..summary });
     }
     let mut state = Vec::new();
-    for result in results.iter().filter(|result| !result.state.is_empty()) {
-        state.push(format!("{}:", result.found));
-        state.extend_from_slice(&result.state);
+    for group in groups.iter().filter(|group| !group.result.state.is_empty()) {
+        state.push(format!("{}:", group.found()));
+        state.extend_from_slice(&group.result.state);
     }
     Ok(summary.with_state(state, "line"))
+}
+
+/// Servers whose results differ only in their names.
+struct AlikeServers<'r> {
+    /// The result of the first.
+    result: &'r CheckResult,
+    without_name: String,
+    others: Vec<String>,
+}
+
+impl AlikeServers<'_> {
+    fn found(&self) -> String {
+        if self.others.is_empty() {
+            self.result.found.clone()
+        } else {
+            format!("{} (likewise {})", self.result.found, self.others.join(", "))
+        }
+    }
+}
+
+fn group_alike<'r>(results: impl Iterator<Item = (String, &'r CheckResult)>) -> Vec<AlikeServers<'r>> {
+    let mut groups: Vec<AlikeServers<'r>> = Vec::new();
+    for (name, result) in results {
+        let without_name = result.found.replacen(&name, "", 1);
+        match groups.iter_mut().find(|group| group.without_name == without_name && group.result.state == result.state) {
+            Some(group) => group.others.push(name),
+            None => groups.push(AlikeServers { result, without_name, others: Vec::new() }),
+        }
+    }
+    groups
 }
 
 fn check_alive(experiment: &Experiment, server: NodeName) -> CheckResult {
@@ -286,12 +331,20 @@ fn check_value(
         TextCondition::Equal(word) if text != *word && text == without_punctuation(word) => {
             CheckResult::depending_on_quotes(word)
         }
+        TextCondition::Equal(word) if text == *word && value.is_none() && has_written(experiment, key, word) => {
+            CheckResult::depending_on_error_name(word)
+        }
         TextCondition::Equal(word) => CheckResult::new(text == *word, found),
         // Otherwise `matches .` would pass without a value.
         _ if value.is_none() => CheckResult::unknown(found),
         _ => CheckResult::of_text(wanted, &text, found),
     };
     Ok(CheckResult { subject: Some(FailureSubject::StoredValue { key: key.to_owned(), value }), ..result })
+}
+
+/// Returns whether an operation of the script may have given a key this value.
+pub fn has_written(experiment: &Experiment, key: &str, value: &str) -> bool {
+    experiment.operations().written.has(&Value::text(key), &Value::text(value))
 }
 
 /// Checks what the print command of a part shows for a server.
@@ -317,7 +370,11 @@ fn check_printed(
         PrintedPart::ChainLength => (format!("{server} has a chain of length {text}"), Vec::new()),
         PrintedPart::Store | PrintedPart::Chain | PrintedPart::Log | PrintedPart::Queue => {
             let found = format!("the {} of {server} has {}", part.word(), counted(lines.len() as u64, "line"));
-            (found, lines.iter().map(|line| format!("| {}", quoted(line))).collect())
+            // If a line fits on its own, only a negation can fail, and that line is why.
+            let fitting: Vec<_> = lines.iter().filter(|line| wanted.decide(line) == Some(true)).collect();
+            let is_explained = !fitting.is_empty() && wanted.decide(&text) == Some(true);
+            let shown = if is_explained { fitting } else { lines.iter().collect() };
+            (found, shown.iter().map(|line| format!("| {}", quoted(line))).collect())
         }
     };
     Ok(CheckResult::of_text(wanted, &text, found).with_state(state, "line"))

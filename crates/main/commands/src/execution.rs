@@ -442,8 +442,9 @@ fn handle_exit(experiment: &mut Experiment, exit: NodeExit) -> Result<(), RunErr
     {
         return experiment.schedule_restart(node, &end, experiment.has_active_fault());
     }
-    // Under consensus a client switches to another server automatically.
-    if experiment.consistency() == Consistency::Eventual {
+    // Under consensus a client switches to another server automatically. The host of a program that had exited ends
+    // only at the restart, and by now runs the program again.
+    if experiment.consistency() == Consistency::Eventual && !experiment.cluster().runs_program(node) {
         experiment.system_mut().client_links_mut().lose_server(node);
     }
     if let Some(disk_exit) = disk_exit {

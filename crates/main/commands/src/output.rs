@@ -1,16 +1,19 @@
 //! Observers that write plain standard output, and warnings on standard error.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use splitbrain_core::base::{NamedServices, SystemError};
-use splitbrain_core::finding::Severity;
+use splitbrain_core::finding::{Code, Finding, Severity};
 use splitbrain_core::trace::{Event, EventHeader, NodeEvent, Observer, ScriptEvent, Sink};
 
 use crate::command::Statement;
 use crate::results::describes_system;
 use crate::state::{MessageSource, MessageTally};
 use crate::verbosity::Verbosity;
+
+const MAX_NOTES_OF_A_KIND: usize = 3;
 
 /// Where snapshots are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,6 +99,8 @@ pub struct Warnings {
     has_failure: bool,
     warnings: MessageTally,
     failures: MessageTally,
+    /// The number of different notes of each kind.
+    notes: BTreeMap<Code, usize>,
 }
 
 impl Warnings {
@@ -110,7 +115,23 @@ impl Warnings {
             has_failure: false,
             warnings: MessageTally::default(),
             failures: MessageTally::default(),
+            notes: BTreeMap::new(),
         }
+    }
+
+    /// Prints a new finding. Of many notes of one kind only the first are printed, so that they hide no failure.
+    fn print(&mut self, finding: &Finding, explanation: &str) -> Result<(), SystemError> {
+        if finding.severity == Severity::Note && self.verbosity != Verbosity::Full {
+            let count = self.notes.entry(finding.code).or_default();
+            *count += 1;
+            if *count == MAX_NOTES_OF_A_KIND + 1 {
+                self.sink.line("note: further notes of that kind are left out; -v shows all")?;
+            }
+            if *count > MAX_NOTES_OF_A_KIND {
+                return Ok(());
+            }
+        }
+        self.sink.line(format_args!("{}{explanation}", finding.in_script(&self.script)))
     }
 
     fn print_counts(&mut self) -> Result<(), SystemError> {
@@ -131,7 +152,7 @@ impl Observer for Warnings {
                 let line = finding.line.unwrap_or_default();
                 let is_shown = self.verbosity.shows(finding.severity, self.has_failure);
                 if is_shown && self.warnings.add(line, &self.source.borrow(), &finding.to_string()) {
-                    self.sink.line(format_args!("{}{explanation}", finding.in_script(&self.script)))?;
+                    self.print(&finding, explanation)?;
                 }
             }
             Event::Script(ScriptEvent::Finding { line, text, abridged, .. }) => {

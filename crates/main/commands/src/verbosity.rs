@@ -6,10 +6,9 @@
 use std::ops::Range;
 
 use splitbrain_core::finding::Severity;
-use splitbrain_logs::last_error;
+use splitbrain_core::wording::LOG_PREFIX;
+use splitbrain_logs::{error_above_usage, last_error};
 
-/// What precedes each line of a program's output in a message.
-const LOG_PREFIX: &str = "  | ";
 /// The most lines of a program's output in a brief failure.
 const LOG_LINES: usize = 8;
 /// How many of them precede the line that names an error. Python has the stack before it, and Java after it.
@@ -83,13 +82,15 @@ impl Verbosity {
 
 /// Returns the lines of a quoted log that are shown.
 fn telling_part(log: &[&str]) -> Range<usize> {
-    // Replacing a single line would save nothing.
-    if log.len() <= LOG_LINES + 1 {
+    // Each end that is left out takes a line.
+    if log.len() <= LOG_LINES + 2 {
         return 0..log.len();
     }
-    let texts: Vec<_> = log.iter().map(|line| line.trim_start_matches(LOG_PREFIX).trim()).collect();
+    let lines: Vec<_> = log.iter().map(|line| line.trim_start_matches(LOG_PREFIX)).collect();
+    let texts: Vec<_> = lines.iter().map(|line| line.trim()).collect();
+    let error = last_error(&texts).or_else(|| error_above_usage(&lines));
     let start_of_end = log.len() - LOG_LINES;
-    let start_of_error = last_error(&texts).map(|error| error.start.saturating_sub(LINES_BEFORE_ERROR));
+    let start_of_error = error.map(|error| error.start.saturating_sub(LINES_BEFORE_ERROR));
     let start = start_of_error.unwrap_or(start_of_end).min(start_of_end);
     start..start + LOG_LINES
 }

@@ -9,13 +9,11 @@ use splitbrain_commands::{ScriptFailure, ScriptOutcome};
 use splitbrain_core::base::Verdict;
 use splitbrain_core::finding::Finding;
 use splitbrain_core::trace::{FailureKind, StopReason};
+use splitbrain_core::wording::LOG_PREFIX;
 use splitbrain_logs::last_error;
 
 use crate::difference::TextDiff;
 use crate::outcome::{CaseOutcome, CaseStatus, GoldenDifference, UNANSWERED};
-
-/// The prefix of the lines of a node's log in a finding, and in the reason why a run stopped.
-const LOG_PREFIX: &str = "  | ";
 
 /// Returns in one line why a case did not pass, or `None` if it passed.
 pub(super) fn cause(outcome: &CaseOutcome) -> Option<String> {

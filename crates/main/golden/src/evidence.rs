@@ -2,6 +2,7 @@
 //! servers' logs.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::path::{Path, PathBuf};
 
 use splitbrain_core::base::ShellCommand;
@@ -72,20 +73,47 @@ impl RunEvidence {
     pub(super) fn show_commands(&self) -> Vec<LabelledCommand> {
         let mut commands = Vec::new();
         if let Some(show) = &self.show {
-            commands.push(("show", show.clone()));
+            commands.push((CommandLabel::Show, show.clone()));
         }
         if let Some(stacks) = &self.stacks {
-            commands.push(("stacks", stacks.clone()));
+            commands.push((CommandLabel::Stacks, stacks.clone()));
         }
         if let Some([first, repeated]) = &self.records {
-            commands.push(("compare", ShellCommand::new("master show").path(first).path(repeated).to_string()));
+            commands
+                .push((CommandLabel::Compare, ShellCommand::new("master show").path(first).path(repeated).to_string()));
         }
         commands
     }
 }
 
-/// A label such as `repeat`, and a command line.
-pub(super) type LabelledCommand = (&'static str, String);
+/// A command line with its label.
+pub(super) type LabelledCommand = (CommandLabel, String);
+
+/// What a command in a report is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CommandLabel {
+    Accept,
+    Repeat,
+    Debug,
+    Show,
+    Stacks,
+    Compare,
+    Help,
+}
+
+impl fmt::Display for CommandLabel {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Accept => "accept",
+            Self::Repeat => "repeat",
+            Self::Debug => "debug",
+            Self::Show => "show",
+            Self::Stacks => "stacks",
+            Self::Compare => "compare",
+            Self::Help => "help",
+        })
+    }
+}
 
 /// The page of a run, or the reason why there is none.
 pub type RunPage = Result<String, MissingPage>;

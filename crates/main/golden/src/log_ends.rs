@@ -5,6 +5,7 @@
 use std::path::Path;
 
 use splitbrain_core::base::{counted, without_values};
+use splitbrain_core::wording::LOG_PREFIX;
 use splitbrain_logs::{is_shadow_legend, last_error};
 use splitbrain_process::last_lines;
 use splitbrain_record::{name_in_record, node_logs};
@@ -37,7 +38,7 @@ pub(super) fn ends_of_logs(record: &Path, stderr: &str, is_verbose: bool) -> Str
         let is_legend =
             matches!(&lines[..], [.., before, last] if is_shadow_legend(before) && last.ends_with("==ABORTING"));
         let end = &lines[lines.len().saturating_sub(COMPARED_LINES)..];
-        if is_legend || end.is_empty() || stderr.contains(&end.join("\n  | ")) {
+        if is_legend || end.is_empty() || stderr.contains(&end.join(&format!("\n{LOG_PREFIX}"))) {
             continue;
         }
         if !is_verbose {
@@ -58,7 +59,7 @@ pub(super) fn ends_of_logs(record: &Path, stderr: &str, is_verbose: bool) -> Str
             String::new()
         };
         text += &format!("the end of the log of {}{others}:\n", servers[0]);
-        text.extend(lines.iter().map(|line| format!("  | {line}\n")));
+        text.extend(lines.iter().map(|line| format!("{LOG_PREFIX}{line}\n")));
     }
     let more: usize = groups.iter().skip(limits.groups).map(|group| group.servers.len()).sum();
     if more > 0 {

@@ -40,7 +40,7 @@ impl Review {
                 "--review needs a terminal; without one, read the diffs of `master test`, and then use --accept",
             ));
         }
-        Ok(Self { report: HumanReporter::new(out.clone(), width), out, has_quit: false })
+        Ok(Self { report: HumanReporter::new(out.clone(), width).verbose(true), out, has_quit: false })
     }
 
     /// Returns whether the user wants to see no further case.

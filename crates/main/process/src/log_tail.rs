@@ -21,7 +21,8 @@ pub fn last_lines(log: &Path, start: u64) -> Vec<String> {
     let first = lines.len().saturating_sub(limits::STDERR_LINES_SHOWN);
     let mut shown = lines[first..].to_vec();
     if let Some(error) = error_above_stack(&lines, first) {
-        shown = [&lines[error], &["..."], &shown].concat();
+        shown =
+            if error.end >= first { lines[error.start..].to_vec() } else { [&lines[error], &["..."], &shown].concat() };
     }
     shown.iter().map(|line| Quoted::new(line.as_bytes()).to_string()).collect()
 }

@@ -104,21 +104,27 @@ pub fn last_error(log: &[&str]) -> Option<Range<usize>> {
     Some(index..index + lines)
 }
 
-/// Returns the lines of the error whose stack trace fills a log from the line `first_shown` to its end, if there is one.
+/// Returns the lines from a rejected argument to the heading of the usage text with which a log ends. Go's `flag` and
+/// `getopt` give that error no prefix.
+#[must_use]
+pub fn error_above_usage(log: &[&str]) -> Option<Range<usize>> {
+    let heading = log.iter().rposition(|line| line.starts_with("Usage:") || line.starts_with("Usage of "))?;
+    let error = log[..heading].iter().rposition(|line| !line.is_empty())?;
+    is_mostly_indented(&log[heading..]).then_some(error..heading + 1)
+}
+
+/// Returns the lines of the error whose stack trace or usage text fills a log from the line `first_shown` to its end,
+/// if there is one.
 #[must_use]
 pub fn error_above_stack(log: &[&str], first_shown: usize) -> Option<Range<usize>> {
-    let error = last_error(log)?;
-    if error.end > first_shown {
-        return None;
-    }
-    // Go indents only every second line, and has a few lines between goroutines.
-    for window in log[error.end..].windows(MAX_LINES_BETWEEN_FRAMES + 1) {
-        let has_frame = window.iter().any(|line| is_indented(line));
-        if !has_frame {
-            return None;
-        }
-    }
-    Some(error)
+    let error = last_error(log).or_else(|| error_above_usage(log))?;
+    let is_hidden = error.start < first_shown;
+    (is_hidden && is_mostly_indented(&log[error.end..])).then_some(error)
+}
+
+/// Go indents only every second line of a stack, and has a few lines between goroutines.
+fn is_mostly_indented(lines: &[&str]) -> bool {
+    lines.windows(MAX_LINES_BETWEEN_FRAMES + 1).all(|window| window.iter().any(|line| is_indented(line)))
 }
 
 fn names_error(line: &str) -> bool {
@@ -142,6 +148,14 @@ mod tests {
         let stack = log(["raft.commitTo(0x8e)", "\traft/log.go:237"]);
         assert_eq!([20, 1].map(|first_shown| error_above_stack(&stack, first_shown)), [Some(1..2), None]);
         assert_eq!(error_above_stack(&log(["request", "response"]), 20), None);
+    }
+
+    #[test]
+    fn a_rejected_argument_is_found_above_a_long_usage_text() {
+        let log = [vec!["flag provided but not defined: -x", "Usage of db:"], ["  -y int", "    \tthe y"].repeat(20)];
+        assert_eq!(error_above_stack(&log.concat(), 20), Some(0..2));
+        assert_eq!(error_above_usage(&["Usage: db FILE", "  FILE has the data"]), None);
+        assert_eq!(error_above_usage(&[vec!["ready", "Usage: 93%"], ["request"].repeat(9)].concat()), None);
     }
 
     #[test]

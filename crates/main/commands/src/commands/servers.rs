@@ -19,7 +19,7 @@ use crate::printing::{print_each, print_lines};
 use crate::readiness::await_readiness;
 use crate::roles::resolve_targets;
 use crate::state::Experiment;
-use splitbrain_orchestrator::{RunError, ServerProgram, SimulatedCluster, SystemPart};
+use splitbrain_orchestrator::{RunError, SimulatedCluster, SystemPart};
 
 arguments! {
     /// `joinServer ID [within TIME]`
@@ -93,8 +93,7 @@ fn tell_members(experiment: &mut Experiment, new: NodeName) -> Result<(), RunErr
     let servers = experiment.system().servers();
     // A user's consensus server may adopt this list, so it must be the one that `init` gave the new server. Built-in
     // consensus servers ignore the message, whose content is part of their trace hashes.
-    let settings = experiment.settings();
-    let is_built_in = matches!(settings.server_program, ServerProgram::Protocol(_)) && !settings.has_own_machine();
+    let is_built_in = experiment.system().has_built_in_servers();
     let members =
         Control::Members { servers: if is_built_in { servers.clone() } else { experiment.system().members() } };
     for server in servers {

@@ -255,7 +255,7 @@ impl Command for Verify {
                       servers. In the `available` and `progress` checks, each client writes and then reads a key of \
                       its own (`verifyc1` for c1; on built-in servers `verify/c1`). Both operations must complete \
                       within 20 election timeouts. `verify all` also reads the written keys back from every server. \
-                      As the last line, it first ends all faults. It prints its results only when it has finished. \
+                      As the last line, it first ends all faults. It prints one line, and `-v` shows each check. \
                       To assert that a property is violated, write `! verify CHECK`.",
             glossary: CHECKS.iter().map(|check| (check.name, check.summary)).chain([all]).collect(),
             example: "verify linearizable",
@@ -397,7 +397,7 @@ fn cause_with_remedy(name: &str, cause: &UndecidedCause) -> UndecidedCause {
 fn conclude(experiment: &mut Experiment, name: &str, outcome: PropertyOutcome) -> Result<(), RunError> {
     let outcome = match outcome {
         PropertyOutcome::Held(examined) => {
-            experiment.print(&verdict_line(name, Verdict::Passed, examined.description()))?;
+            experiment.print_pass(&verdict_line(name, Verdict::Passed, examined.description()))?;
             CheckOutcome::Held(examined)
         }
         PropertyOutcome::Violated(PropertyViolation { text, problems, kind, .. }) => {

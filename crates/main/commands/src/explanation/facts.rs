@@ -28,6 +28,8 @@ pub struct Explainer<'j> {
     pub follows_checker: bool,
     /// Whether the servers order their writes, but allow stale reads.
     pub has_stale_reads: bool,
+    /// Whether the script has damaged so many disks that servers cannot keep their promises.
+    pub has_lost_disks: bool,
     /// Whether the record names the server of an operation. A client program chooses that itself.
     pub knows_servers: bool,
     /// Whether the servers run a user's program, and none has sent a message to another server or a service.

@@ -110,6 +110,15 @@ impl FaultRecord {
         self.periods.iter().rfind(|period| period.target == FaultTarget::Down(node))?.ended
     }
 
+    /// Returns whether a link had a fault other than a cut, at any event from `first` to `last`.
+    pub(super) fn has_other_link_fault(&self, first: u64, last: u64) -> bool {
+        let cut_commands: BTreeSet<_> = self.cuts.iter().map(|(_, change)| change.command).collect();
+        self.periods.iter().any(|period| {
+            let is_other = matches!(period.target, FaultTarget::Links(command) if !cut_commands.contains(&command));
+            is_other && period.overlaps(first, last)
+        })
+    }
+
     /// Returns the directions that were cut at an event.
     pub(super) fn cut_links(&self, event: u64) -> BTreeSet<(NodeName, NodeName)> {
         let mut cuts = BTreeSet::new();

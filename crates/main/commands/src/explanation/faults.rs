@@ -32,7 +32,7 @@ pub(super) fn describe_all(journal: &RunJournal, last: u64) -> Option<String> {
 /// Returns a line with the faults from `first` to `last`, if there were any.
 pub(super) fn describe_since(journal: &RunJournal, first: u64, last: u64) -> Option<String> {
     let faults = list(journal.faults.periods().iter().filter(|period| period.overlaps(first, last)))?;
-    Some(format!("faults since then: {faults}"))
+    Some(format!("faults in force then or later: {faults}"))
 }
 
 /// The periods that one command has begun.

@@ -128,6 +128,8 @@ impl Explainer<'_> {
             }
         }
         Some(match shortages.into_iter().max_by_key(|shortage| shortage.ended.0 - shortage.begun.0) {
+            // Such a fault may have stopped all messages, too.
+            None if self.journal.faults.has_other_link_fault(begun.event, record.last_event()) => return None,
             None => self.describe_available_servers(record, &self.topology_at(record.last_event())),
             Some(shortage) if shortage.begun == begun.at && shortage.ended == end => shortage.description,
             Some(Shortage { description, begun, ended }) => {
@@ -180,7 +182,8 @@ impl Explainer<'_> {
             let obstacles = topology.obstacles(client, &self.members);
             return format!("{client} could reach {}{obstacles}, and {goal} only through forwarding", listed(&reached));
         }
-        let caveat = if self.knows_servers { "" } else { ", but its program chooses which servers it asks" };
+        let may_have_chosen_badly = !self.knows_servers && reached.len() < self.members.len();
+        let caveat = if may_have_chosen_badly { ", but its program chooses which servers it asks" } else { "" };
         format!("{client} was not cut off from {goal}{caveat}")
     }
 

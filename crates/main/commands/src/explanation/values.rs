@@ -184,6 +184,9 @@ impl<'j> Explainer<'j> {
             return None;
         }
         match self.needed {
+            ServersNeeded::Quorum if self.has_lost_disks => {
+                Some("the script has damaged disks, so even correct servers may lose that write".to_owned())
+            }
             ServersNeeded::Quorum if self.has_stale_reads => {
                 Some("`agreement ordered` allows this if the read is only stale, but not if that write is lost".to_owned())
             }

@@ -24,8 +24,7 @@ const MAX_EXPLANATIONS: usize = 200;
 const ROUND_TRIPS_PER_ELECTION: u64 = 3;
 
 /// What a script gets without having asked for it, because gossip is the default.
-const GOSSIP: &str =
-    "the store is gossip: eventually consistent, and repaired only by `stabilize`; for consensus, use `protocol=raft`";
+const GOSSIP: &str = "the store is gossip: lost messages are repaired only by `heal` and `stabilize`; for consensus, use `protocol=raft`";
 
 /// The journal of a run, and what the terminal has shown of it.
 #[derive(Default)]
@@ -154,6 +153,7 @@ impl Experiment {
         }
         let now = self.system.cluster().next_event_number();
         let follows_checker = subject.is_none();
+        let had_no_server = subject.as_ref().is_some_and(|subject| self.had_no_server(subject));
         let mut lines = self.explain_with(|experiment, journal| {
             let wrong = problem.and_then(|problem| journal.operation_of(*problem.wrong.last()?));
             if let Some(subject) = subject.or(wrong.map(FailureSubject::Operation)) {
@@ -177,10 +177,24 @@ impl Experiment {
         });
         let may_have_lost_write = self.faults.last_change.is_some() && self.system.has_acknowledged_write();
         let has_wrong_response = follows_checker && problem.is_some_and(|problem| !problem.wrong.is_empty());
-        if is_of_check && self.runs_gossip() && (may_have_lost_write || has_wrong_response) {
+        if is_of_check && self.runs_gossip() && !had_no_server && (may_have_lost_write || has_wrong_response) {
             lines.push(GOSSIP.to_owned());
         }
         lines
+    }
+
+    /// Returns whether an operation has failed because its client had no server. The state of the servers is not why.
+    fn had_no_server(&self, subject: &FailureSubject) -> bool {
+        let FailureSubject::Operation(index) = *subject else { return false };
+        let Some(journal) = &self.explanations.journal else { return false };
+        let journal = journal.borrow();
+        let Some(end) = &journal.operations()[index].end else { return false };
+        matches!(&end.completion, Completion::Error(error) if error.code == ErrorCode::NO_SERVER)
+    }
+
+    /// Returns whether the servers run a user's program, and none has sent a message to another server or a service.
+    pub(super) fn are_programs_silent(&self) -> bool {
+        self.system.settings().server_program.spec().is_some() && self.system.cluster().server_messages() == 0
     }
 
     fn runs_gossip(&self) -> bool {
@@ -256,11 +270,11 @@ impl Experiment {
             needed,
             follows_checker: false,
             has_stale_reads: self.system.settings().server_program.has_stale_reads(),
+            has_lost_disks: self.has_lost_disks(),
             has_other_writers: self.system.has_other_writers() || has_workload,
             knows_servers: !record
                 .is_some_and(|it| self.system.has_client_console(it.client, SystemPart::of(&it.operation))),
-            are_programs_silent: self.system.settings().server_program.spec().is_some()
-                && self.system.cluster().server_messages() == 0,
+            are_programs_silent: self.are_programs_silent(),
             has_sockets: self.system.settings().is_sampled(),
         }
     }
@@ -295,7 +309,9 @@ impl Experiment {
         let (_, lengths) = self.explanations.log_lengths.get(&client).filter(|(last, _)| *last == index)?;
         lengths.iter().find_map(|&(server, length)| {
             let exception = exception_in_file_after(self.system.cluster().log_path(server)?, length)?;
-            Some(format!("meanwhile, {server} logged an exception: {}", Quoted::whole(&exception)))
+            let exception = Quoted::whole(&exception).to_string();
+            let is_new = !self.hints.has_reported_exception(&exception);
+            is_new.then(|| format!("meanwhile, {server} logged an exception: {exception}"))
         })
     }
 
@@ -364,7 +380,7 @@ impl Experiment {
         } else if self.system.cluster().is_paused(server) {
             format!("`resume {server}`, then ")
         } else {
-            String::new()
+            return Some(format!("{server} is running; to reconnect {client}, use `joinClient {client} {server}`"));
         };
         Some(format!("to reconnect it, use {first}`joinClient {client} {server}`"))
     }

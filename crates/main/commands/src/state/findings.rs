@@ -9,7 +9,7 @@ use std::rc::Rc;
 use splitbrain_core::fault::UnusedFault;
 use splitbrain_core::finding::{Code, Finding, FindingClass, FindingSource, Severity};
 use splitbrain_core::trace::{FailureKind, ScriptEvent, Sink};
-use splitbrain_core::wording::RunWarning;
+use splitbrain_core::wording::{NoEffect, RunWarning};
 
 use crate::judge::{LineRole, RenderedViolation};
 use crate::state::{Experiment, MessageSource, MessageTally};
@@ -30,6 +30,8 @@ pub struct GapOutput {
     pub(super) verbosity: Verbosity,
     /// The lines of the undecided findings that were not printed.
     pub(super) hidden_undecided: Vec<Option<usize>>,
+    /// Whether a check has printed that it holds, after the run had failed.
+    pub(super) has_pass_after_failure: bool,
 }
 
 impl GapOutput {
@@ -94,9 +96,17 @@ impl Experiment {
     /// Reports faults that had no effect, each at the line of the command that set it.
     pub fn warn_of_unused(&mut self, faults: impl IntoIterator<Item = UnusedFault>) -> Result<(), RunError> {
         self.reports.is_about_earlier_command = true;
-        let result = faults.into_iter().try_for_each(|fault| self.report(self.describe(|| fault.finding())));
+        let result = faults.into_iter().try_for_each(|fault| self.warn_of_unused_fault(&fault));
         self.reports.is_about_earlier_command = false;
         result
+    }
+
+    fn warn_of_unused_fault(&mut self, fault: &UnusedFault) -> Result<(), RunError> {
+        // Then a longer fault would not help.
+        let is_due_to_silence =
+            fault.reason == NoEffect::NoMessage && self.system.joined_servers().len() > 1 && self.are_programs_silent();
+        let details = if is_due_to_silence { "no server has sent any to another so far" } else { "" };
+        self.report_with(self.describe(|| fault.finding()), details, &[])
     }
 
     /// Reports that the operation in this line has failed as `what` says, unless the script expects that or a fault can

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use splitbrain_core::base::{NodeName, counted, listed};
+use splitbrain_orchestrator::RunError;
 
 use crate::judge::ScriptFailure;
 use crate::state::Experiment;
@@ -11,10 +12,18 @@ use crate::verbosity::Verbosity;
 /// The most lines of the script that are named.
 const MAX_LINES: usize = 6;
 
+const RUN_HAS_FAILED: &str = "the run has failed as shown above, although some later checks hold";
+
 impl Experiment {
     /// Returns whether the run has had a failure.
     pub(super) fn has_failure(&self) -> bool {
         !self.judge.failures().is_empty()
+    }
+
+    /// Prints that a check holds. Below a failure that could pass for the verdict, so a brief report ends with a note.
+    pub fn print_pass(&mut self, text: &str) -> Result<(), RunError> {
+        self.gap_output.has_pass_after_failure |= self.has_failure();
+        self.print(text)
     }
 
     /// Prints the number of findings that were left out, at the end of a run.
@@ -31,7 +40,8 @@ impl Experiment {
         // A server's exit is no consequence of a failed check, and may be the worse bug.
         let exit = others.iter().find(|failure| failure.program.is_some() && first.program.is_none());
         let exit = exit.map(|failure| format!("later, {}", failure.finding.message));
-        for note in nodes.into_iter().chain(exit).chain(rest) {
+        let verdict = self.gap_output.has_pass_after_failure.then(|| RUN_HAS_FAILED.to_owned());
+        for note in [nodes, exit, rest, verdict].into_iter().flatten() {
             // An error is ignored: if standard error is closed, nobody can be told.
             let _ = err.line(format_args!("note: {note}"));
         }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use splitbrain_core::base::{NodeName, counted, listed};
+use splitbrain_core::base::{NodeName, counted, listed, without_values};
 use splitbrain_core::finding::{Code, Finding};
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::DiskLoss;
@@ -42,7 +42,7 @@ pub fn certificate_hint(cluster: &SimulatedCluster, node: NodeName) -> String {
 
 /// What the crashes of some servers have lost in the same files.
 struct LossGroup {
-    /// The files that were read afterwards, or else all.
+    /// The files that were read afterwards, or else all. Numbers are left out, because they often name the server.
     files: BTreeSet<String>,
     /// What the first server has lost.
     text: String,
@@ -65,7 +65,7 @@ impl LossGroup {
             losses.retain(is_read);
         }
         Self {
-            files: losses.iter().map(|loss| loss.file.clone()).collect(),
+            files: losses.iter().map(|loss| without_values(&loss.file)).collect(),
             text: format!("{}, for lack of `fsync`{remark}", DiskLoss::summary(&losses)),
             servers: vec![server],
             similar: Vec::new(),
@@ -75,7 +75,7 @@ impl LossGroup {
     fn lines(&self) -> Vec<String> {
         let mut lines = vec![format!("the crash of {} lost {}", listed(&self.servers), self.text)];
         if !self.similar.is_empty() {
-            lines.push(format!("the crash of {} lost changes to the same files", listed(&self.similar)));
+            lines.push(format!("the crash of {} lost changes to such files too", listed(&self.similar)));
         }
         lines
     }
@@ -94,6 +94,7 @@ pub struct Hints {
     reported_pauses: BTreeSet<NodeName>,
     /// For each server, how many of its crashes with losses were reported.
     reported_losses: BTreeMap<NodeName, u64>,
+    reported_lies: BTreeSet<NodeName>,
     has_reported_answer: bool,
     has_reported_date: bool,
     has_reported_silence: bool,
@@ -102,6 +103,11 @@ pub struct Hints {
 }
 
 impl Hints {
+    /// Returns whether a hint has named this exception.
+    pub fn has_reported_exception(&self, exception: &str) -> bool {
+        self.reported_exceptions.contains(exception)
+    }
+
     /// Returns the new hints as further lines of a finding, and why requests seem to have no answers if a hint says so.
     /// `certificate_error` is the node whose last command has rejected a certificate for its dates, if there is one.
     pub fn for_finding(
@@ -155,6 +161,7 @@ impl Hints {
             }
         }
         let mut hints: Vec<_> = groups.iter().take(MAX_LOSS_HINTS).flat_map(LossGroup::lines).collect();
+        hints.extend(self.take_lies(cluster));
         hints.extend(first_with_lost_setup.map(|server| {
             format!(
                 "{server} wrote some of that before it was first ready; if that is its installation, put \
@@ -162,6 +169,17 @@ impl Hints {
             )
         }));
         hints
+    }
+
+    /// Returns the new servers whose losses are the fault of their disks.
+    fn take_lies(&mut self, cluster: &SimulatedCluster) -> Option<String> {
+        let mut servers: Vec<_> = cluster.conduct().restarted_after_lies().collect();
+        servers.retain(|server| !self.reported_lies.contains(server));
+        if servers.is_empty() {
+            return None;
+        }
+        self.reported_lies.extend(&servers);
+        Some(format!("the crash of {} lost data after `disk lie` had skipped syncs", listed(&servers)))
     }
 
     /// Returns the last stalls, which may explain a race.

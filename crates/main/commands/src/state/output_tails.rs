@@ -3,6 +3,7 @@
 
 use splitbrain_core::base::{NodeName, beginning};
 use splitbrain_core::wire::printed::on_one_line;
+use splitbrain_core::wording::LOG_PREFIX;
 use splitbrain_logs::expand_tabs;
 use splitbrain_orchestrator::OutputTail;
 
@@ -28,7 +29,7 @@ impl Experiment {
         let mut note = self.render(format_args!("note: the output of `{command}` on {node} ends with:"));
         let lines: Vec<_> = tail.text.trim_end().lines().rev().take(MAX_LINES).collect();
         for line in lines.into_iter().rev() {
-            note += &format!("\n  | {}", on_one_line(&beginning(&expand_tabs(line), MAX_LINE_BYTES)));
+            note += &format!("\n{LOG_PREFIX}{}", on_one_line(&beginning(&expand_tabs(line), MAX_LINE_BYTES)));
         }
         if let Some((err, _)) = self.error_output() {
             // An error is ignored: if standard error is closed, nobody can be told.

@@ -12,7 +12,7 @@ use splitbrain_checker::history::{Call, CallOutcome, Moment, error_code};
 use splitbrain_checker::workload::{Figure, Workload, WorkloadKind, outcome_of};
 use splitbrain_core::base::{ClockRate, Draw, Incarnation, NodeKind, NodeName, Rng, Span, Time, user_json};
 use splitbrain_core::gateway::{PATIENCE_FIELD, SERVER_FIELD};
-use splitbrain_core::trace::{Problem, WorkloadTag};
+use splitbrain_core::trace::{Annotation, Problem, Purpose, WorkloadTag};
 use splitbrain_core::wire::ErrorCode;
 use splitbrain_system::Settings;
 
@@ -440,6 +440,7 @@ impl WorkloadRun {
         let request = lacking.unwrap_or_else(|| self.workload.next(client, &mut self.rng));
         // A client library gets all its time, because it may have to try several servers.
         let timeout = if self.is_at_clients() { self.pace.timeout } else { timeout };
+        cluster.annotate(&Annotation::Purpose(Purpose::Probe));
         self.send(cluster, client, request, RequestPurpose::Probe, timeout)?;
         Ok(Some(self.operations.len() - 1))
     }

@@ -13,7 +13,7 @@ use crate::case::TestedServers;
 use crate::cause::cause;
 use crate::difference::{DiffSide, visible, visible_text};
 use crate::divergence::Section;
-use crate::evidence::LabelledCommand;
+use crate::evidence::{CommandLabel, LabelledCommand};
 use crate::ignore_file::IGNORE_FILE;
 use crate::outcome::{
     CaseOutcome, CaseStatus, DENIED_WARNINGS, GoldenDifference, NO_TRANSCRIPT, UNANSWERED, UNREFERENCED,
@@ -99,15 +99,18 @@ fn without_middle(mut lines: Vec<String>) -> Vec<String> {
 pub(super) fn commands(outcome: &CaseOutcome, shows: &[LabelledCommand]) -> Vec<LabelledCommand> {
     let mut commands = Vec::new();
     if let Some(accept) = &outcome.accept {
-        commands.push(("accept", accept.clone()));
+        commands.push((CommandLabel::Accept, accept.clone()));
     }
-    commands.push(("repeat", outcome.repeat.clone()));
+    commands.push((CommandLabel::Repeat, outcome.repeat.clone()));
     if let Some(debug) = &outcome.debug {
-        commands.push(("debug", debug.clone()));
+        commands.push((CommandLabel::Debug, debug.clone()));
     }
     commands.extend_from_slice(shows);
     if outcome.evidence.divergence.is_some() {
-        commands.push(("help", "master help manual virtual-time # see \"What is not deterministic\"".to_owned()));
+        commands.push((
+            CommandLabel::Help,
+            "master help manual virtual-time # see \"What is not deterministic\"".to_owned(),
+        ));
     }
     commands
 }

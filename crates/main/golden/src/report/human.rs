@@ -10,6 +10,7 @@ use textwrap::{Options, WordSplitter};
 
 use crate::case::Case;
 use crate::difference::{DiffSide, visible};
+use crate::evidence::CommandLabel;
 use crate::header::GoldenKind;
 use crate::message_count::in_words;
 use crate::outcome::{
@@ -68,7 +69,7 @@ impl HumanReporter {
         }
     }
 
-    /// Makes the report name all commands for a failure, and the checks that were skipped.
+    /// Makes the report show all diffs and commands for a failure, and the checks that were skipped.
     #[must_use]
     pub fn verbose(self, is_verbose: bool) -> Self {
         Self { is_verbose, ..self }
@@ -83,16 +84,25 @@ impl HumanReporter {
         let heading = if outcome.status.is_passed() { "notice".to_owned() } else { outcome.status.words() };
         let mut lines = vec![format!("{BOLD}{heading}: {}{BOLD:#}", outcome.case.shown())];
         let margin = format!("  {FAINT}|{FAINT:#} ");
+        // Later golden files mostly show the same change again.
+        let shows_one_diff = !self.is_verbose && outcome.evidence.divergence.is_none();
+        let mut has_diff = false;
         for detail in details(outcome) {
             match detail {
+                Detail::Difference(_) if has_diff && shows_one_diff => {
+                    lines.push(format!("  {FAINT}… -v shows this diff too{FAINT:#}"));
+                }
                 Detail::Output(output) => lines.extend(output.iter().map(|line| self.wrapped(&margin, line))),
                 Detail::Sentence(sentence) => lines.push(self.wrapped("  ", &sentence)),
-                Detail::Difference(rows) => lines.extend(rows.iter().map(|(side, row)| coloured(*side, row))),
+                Detail::Difference(rows) => {
+                    lines.extend(rows.iter().map(|(side, row)| coloured(*side, row)));
+                    has_diff = true;
+                }
             }
         }
         for (label, command) in commands(outcome, &outcome.evidence.show_commands()) {
             // The command that repeats the run prints these too.
-            if self.is_verbose || !["debug", "stacks"].contains(&label) {
+            if self.is_verbose || !matches!(label, CommandLabel::Debug | CommandLabel::Stacks) {
                 lines.push(format!("  {label}: {command}"));
             }
         }

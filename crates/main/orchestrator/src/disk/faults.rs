@@ -189,6 +189,16 @@ impl NodeDisk {
         if had_unsynced_data { None } else { torn.unused("torn", NoEffect::AllSynced) }
     }
 
+    /// Returns whether `lie` has skipped a sync since the last call, at a crash that loses data.
+    pub fn take_lie(&mut self) -> bool {
+        std::mem::take(&mut self.has_lied)
+    }
+
+    pub(super) fn note_skipped_sync(&mut self) {
+        self.has_lied = true;
+        self.note_silent_damage();
+    }
+
     /// Records that a fault has corrupted or dropped a part of the data, without telling the node.
     pub(super) fn note_silent_damage(&mut self) {
         self.is_damaged = true;

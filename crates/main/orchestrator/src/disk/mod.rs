@@ -56,6 +56,8 @@ pub struct NodeDisk {
     /// Whether a fault has removed a part of the data, or prevented a part from getting to the disk. The server cannot
     /// notice that, unlike an empty disk.
     pub has_gaps: bool,
+    /// Whether `lie` has skipped a sync since the disk last lost data.
+    has_lied: bool,
 }
 
 /// The reason why an operation on a disk fails.
@@ -176,7 +178,7 @@ impl NodeDisk {
                 // Skipping a sync without new data has no effect.
                 if state.unsynced_appends() > 0 {
                     lie.has_effect = true;
-                    self.note_silent_damage();
+                    self.note_skipped_sync();
                 }
             }
             None => state.sync_up_to(length),

@@ -125,7 +125,7 @@ impl NodeDisk {
             Some(CallFault::Lie) => {
                 let Some(lie) = &mut self.faults.lie else { return };
                 lie.has_effect = true;
-                self.note_silent_damage();
+                self.note_skipped_sync();
             }
             Some(CallFault::Slow | CallFault::Crash | CallFault::WriteBack) | None => {}
         }

@@ -40,6 +40,9 @@ pub struct Conduct {
     pub(crate) logs: BTreeMap<NodeName, PathBuf>,
     /// What crashes have taken from each supervised program, if anything.
     pub crash_losses: BTreeMap<NodeName, CrashLosses>,
+    /// The servers, also built-in ones, that have lost data in a crash after `disk lie` had skipped a sync. Each has
+    /// whether it has started again since.
+    lost_to_lies: BTreeMap<NodeName, bool>,
     /// The reports of sanitizers, such as AddressSanitizer.
     pub sanitizers: Sanitizers,
     callers: BTreeMap<NodeName, CallerRequests>,
@@ -156,9 +159,21 @@ impl Conduct {
         known.losses.extend(losses.into_iter().take(room));
     }
 
+    pub(super) fn note_loss_to_lie(&mut self, node: NodeName) {
+        self.lost_to_lies.entry(node).or_default();
+    }
+
+    /// Returns the servers that have started again after a crash had lost data whose syncs were skipped.
+    pub fn restarted_after_lies(&self) -> impl Iterator<Item = NodeName> {
+        self.lost_to_lies.iter().filter(|(_, has_restarted)| **has_restarted).map(|(server, _)| *server)
+    }
+
     pub(super) fn note_start(&mut self, node: NodeName) {
         if let Some(known) = self.crash_losses.get_mut(&node) {
             known.has_restarted = true;
+        }
+        if let Some(has_restarted) = self.lost_to_lies.get_mut(&node) {
+            *has_restarted = true;
         }
     }
 

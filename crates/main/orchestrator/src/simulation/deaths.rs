@@ -97,6 +97,8 @@ impl SimulatedCluster {
         let DiskAfterCrash { losses, undone, files, unreported_writes, unused_fault } = self.kill_host(name, death)?;
         let node = self.node(name);
         let unsent = node.disk.drop_delayed();
+        let has_lost_data = !losses.is_empty() || undone.as_ref().is_some_and(|undone| !undone.is_empty());
+        let has_lost_to_lie = if has_lost_data { node.disk.take_lie() } else { false };
         node.host = None;
         node.digest = None;
         node.status = ReportedStatus::default();
@@ -121,7 +123,13 @@ impl SimulatedCluster {
             ))?;
             if let Some(losses) = undone {
                 self.record(Event::Node(name, NodeEvent::DiskLost(&losses)))?;
-                self.conduct.note_crash(name, losses);
+                // The program may have synced all of it.
+                if !has_lost_to_lie {
+                    self.conduct.note_crash(name, losses);
+                }
+            }
+            if has_lost_to_lie {
+                self.conduct.note_loss_to_lie(name);
             }
             self.watches.note_death(name);
         }

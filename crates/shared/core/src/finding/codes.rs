@@ -163,7 +163,7 @@ codes! {
         LostWrite = "lost-write",
         /// The final reads of a workload show another value than was written.
         WrongValue = "wrong-value",
-        /// A server has echoed something else than it was sent.
+        /// A server has echoed something other than what it was sent.
         WrongEcho = "wrong-echo",
         /// A counter ends with a value that the additions cannot give.
         WrongSum = "wrong-sum",
@@ -462,9 +462,9 @@ codes! {
         PauseOfDead = "pause-of-dead",
         /// `stop` names a paused server.
         StopOfPaused = "stop-of-paused",
-        /// `stop` names a server without `network=`.
+        /// `stop` names a server without TCP or UDP.
         StopWithoutNetwork = "stop-without-network",
-        /// `exec` names a node without `network=`.
+        /// `exec` names a node without TCP or UDP.
         ExecWithoutNetwork = "exec-without-network",
         /// A line was to be typed at a paused node.
         InputForPaused = "input-for-paused",
@@ -488,7 +488,7 @@ codes! {
         NomineeIsLearner = "nominee-is-learner",
         /// A role needs a leader, and there is none.
         RoleWithoutLeader = "role-without-leader",
-        /// A role needs a leader, and none was elected in time.
+        /// A role has waited for the first election, which did not end in time.
         NoFirstElection = "no-first-election",
         /// A role matches no server.
         EmptyRole = "empty-role",

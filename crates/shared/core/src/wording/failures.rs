@@ -164,6 +164,9 @@ fn output_in_words(output: &[String]) -> String {
     }
 }
 
+/// What precedes each line of a program's output in a message.
+pub const LOG_PREFIX: &str = "  | ";
+
 /// Returns the last lines of a node's log, as they follow a message that they explain.
 #[must_use]
 pub fn log_in_words(lines: &[String]) -> String {
@@ -172,5 +175,5 @@ pub fn log_in_words(lines: &[String]) -> String {
     } else {
         "the last lines that the node logged:"
     };
-    lines.iter().fold(format!("\n  {heading}"), |text, line| text + "\n  | " + line)
+    lines.iter().fold(format!("\n  {heading}"), |text, line| text + "\n" + LOG_PREFIX + line)
 }

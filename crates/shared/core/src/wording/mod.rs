@@ -55,7 +55,7 @@ macro_rules! findings {
 mod failures;
 mod warnings;
 
-pub use failures::{CommandFailure, Disagreement, log_in_words};
+pub use failures::{CommandFailure, Disagreement, LOG_PREFIX, log_in_words};
 pub use warnings::{DiskExitCause, NoEffect, RunWarning, UnchangedLink, UnreportedWrite};
 
 fn separated(nodes: &[NodeName], separator: &str) -> String {

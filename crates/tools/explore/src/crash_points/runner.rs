@@ -15,6 +15,7 @@ use splitbrain_core::trace::{
 };
 use splitbrain_core::wire::printed::on_one_line;
 use splitbrain_core::wire::program_disk::{DiskCall, DiskLoss};
+use splitbrain_core::wording::LOG_PREFIX;
 
 use crate::crash_points::evidence::{CheckTracker, RecoveredData};
 use crate::crash_points::script::CrashScript;
@@ -142,7 +143,7 @@ fn failure_of(
             let mut text = finding.located(name);
             // The finding of an `exec` has only the exit code.
             if finding.evidence.is_empty() {
-                text.extend(output.iter().flat_map(|line| ["\n  | ", line]));
+                text.extend(output.iter().flat_map(|line| ["\n", LOG_PREFIX, line]));
             }
             text.extend(origin.iter().flat_map(|note| ["\n  ", note]));
             let is_stopped = outcome.stop.is_some();

@@ -11,6 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use splitbrain_commands::{FailureDetails, FailureIdentity, ProgramFailure, ScriptFailure, ScriptOutcome};
 use splitbrain_core::base::{Time, Verdict};
 use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::wording::LOG_PREFIX;
 
 use crate::run::headline::{HeadlineRecorder, headline_of_death};
 
@@ -157,7 +158,8 @@ impl ScheduleFailure {
         };
         let is_quoted = matches!(&failed.details.output[..], [line] if failed.finding.message.contains(line.trim()));
         if !is_quoted && !failed.details.output.is_empty() {
-            text += &format!("\n  the output of the command:\n  | {}", failed.details.output.join("\n  | "));
+            text += "\n  the output of the command:";
+            text.extend(failed.details.output.iter().flat_map(|line| ["\n", LOG_PREFIX, line]));
         }
         if failed.details.follows_failed_load {
             text += "\n  load in the fault period had failed before, which a check must allow for";

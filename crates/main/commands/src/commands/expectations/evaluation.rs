@@ -244,8 +244,7 @@ fn describe_failure(
 
 /// Returns whether the built-in gossip servers run, and no link has a fault or a message.
 fn is_undisturbed_gossip(experiment: &Experiment) -> bool {
-    let settings = experiment.settings();
-    let is_built_in = settings.server_program.spec().is_none() && !settings.has_own_machine();
+    let is_built_in = experiment.system().has_built_in_servers();
     is_built_in && experiment.consistency() == Consistency::Eventual && experiment.cluster().link_states().is_empty()
 }
 

@@ -6,7 +6,7 @@ use splitbrain_core::trace::Purpose;
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_script::{TextCondition, without_punctuation};
 
-use crate::claims::CheckResult;
+use crate::claims::{CheckResult, has_written};
 use crate::commands::operations::{misquoted_word, printed_value, submit};
 use crate::execution::{settle, wait};
 use crate::explanation::FailureSubject;
@@ -93,6 +93,9 @@ fn check_response(
     if is_equal == wanted {
         if misquoted_word(experiment, &Operation::Get { key: Value::text(key) }).is_some() {
             return CheckResult::depending_on_quotes(key);
+        }
+        if wanted && matches!(completion, Completion::Error(_)) && has_written(experiment, key, value) {
+            return CheckResult::depending_on_error_name(value);
         }
         if !wanted && found == without_punctuation(value) {
             return CheckResult::depending_on_quotes(value);

@@ -6,7 +6,7 @@
 //! 4. Test the dumps on which a comparison has relied.
 //! 5. Read the writes back.
 //! 6. Judge the history again, with all operations of these steps.
-//! 7. Print the checks that have held.
+//! 7. Write the checks that have held to the transcript, and print their number.
 //!
 //! A violation is reported at once, so that a later error cannot lose it. A check that has nothing to examine is
 //! skipped, and named in the outcome of the run.
@@ -65,7 +65,7 @@ struct Procedure<'p> {
 
 pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Result<(), RunError> {
     let position = evidence.position();
-    let summary = check_everything(experiment, evidence, &mut conclude)?;
+    let summary = check_everything(experiment, evidence, &mut conclude_part)?;
     let script = ScriptOperations::of(evidence, position);
     note_what_servers_hide(experiment);
     if experiment.settings().server_program.has_unknown_agreement() {
@@ -84,7 +84,14 @@ pub(super) fn verify_all(experiment: &mut Experiment, evidence: &Evidence) -> Re
     }
     // Reading back may be all that these servers allow.
     let count = counted(summary.held.len().max(1) as u64, "check");
-    experiment.print(&verdict_line(ALL, Verdict::Passed, &format!("{count}; the run had {}", summary.exercised)))
+    experiment.print_pass(&verdict_line(ALL, Verdict::Passed, &format!("{count}; the run had {}", summary.exercised)))
+}
+
+/// Concludes one of the checks. Only the transcript says that it holds, so that a pass is one line.
+fn conclude_part(experiment: &mut Experiment, name: &'static str, outcome: PropertyOutcome) -> Result<(), RunError> {
+    let CheckOutcome::Held(examined) = outcome else { return conclude(experiment, name, outcome) };
+    experiment.transcribe(&verdict_line(name, Verdict::Passed, examined.description()))?;
+    experiment.conclude(name, CheckOutcome::Held(examined))
 }
 
 /// Executes the procedure, and passes the result of each check to `handler`.

@@ -306,7 +306,7 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
         }
         return Ok(unless_excused(experiment, evidence, begin, &experiment.cluster().node_names(), violation));
     }
-    let took = Time(0) + (experiment.cluster().now() - begin);
+    let took = (Time(0) + (experiment.cluster().now() - begin)).in_words();
     // These operations may have been the first of their kind.
     if experiment.system().has_dumps()
         && !may_differ
@@ -316,7 +316,7 @@ pub(super) fn check_progress(experiment: &mut Experiment, evidence: &Evidence) -
         return Ok(unless_excused(experiment, evidence, begin, &experiment.system().servers(), violation));
     }
     let description =
-        format!("{} answered {took} s after all faults were lifted", counted(clients.len() as u64, "client"));
+        format!("{} answered {took} after all faults were cleared", counted(clients.len() as u64, "client"));
     Ok(PropertyOutcome::held_for(clients.len(), "client").described_as(description))
 }
 
