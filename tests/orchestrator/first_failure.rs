@@ -51,6 +51,12 @@ fn white_space_at_the_end_of_a_value_shows() {
 }
 
 #[test]
+fn white_space_at_the_end_of_a_line_of_a_store_shows() {
+    let printed = screen_of_script("cluster servers=1 clients=1\nput c1 x \"1 \"\nexpect store s1 == \"x:1\"\n");
+    assert!(printed.contains("| \"x:1 \""), "{printed}");
+}
+
+#[test]
 fn a_pass_has_no_notes_on_skipped_checks() {
     let project = Project::with_script("cluster servers=1 clients=1\nput c1 x 1\nverify all\n");
     assert!(screen_of(&project, &["s.txt"]).ends_with("stderr:\n"));

@@ -374,10 +374,19 @@ fn check_printed(
             let fitting: Vec<_> = lines.iter().filter(|line| wanted.decide(line) == Some(true)).collect();
             let is_explained = !fitting.is_empty() && wanted.decide(&text) == Some(true);
             let shown = if is_explained { fitting } else { lines.iter().collect() };
-            (found, shown.iter().map(|line| format!("| {}", quoted(line))).collect())
+            (found, shown.into_iter().map(|line| state_line(line)).collect())
         }
     };
     Ok(CheckResult::of_text(wanted, &text, found).with_state(state, "line"))
+}
+
+/// Returns a line of a server's state for a failure. Quotes show white space at its end.
+fn state_line(line: &str) -> String {
+    if line.ends_with(char::is_whitespace) {
+        format!("| {}", Quoted::value(line))
+    } else {
+        format!("| {}", quoted(line))
+    }
 }
 
 fn check_length(

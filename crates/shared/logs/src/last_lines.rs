@@ -20,18 +20,24 @@ const RECENT_LINES: usize = 3;
 /// How many lines in a row may lack indentation within a stack trace.
 const MAX_LINES_BETWEEN_FRAMES: usize = 5;
 
-/// Returns the last line that a failed program has printed, as the end of a message. An exception is named with its
-/// location, also if other lines follow it: most runtimes end with a stack frame or their version.
+/// Returns the last line that a failed program has printed, as the end of a message. An error is named too, and an
+/// exception with its location: most programs end with a stack frame, their version or advice.
 #[must_use]
 pub fn last_output(output: &str) -> String {
     let Some(last) = output.lines().map(str::trim).rfind(|line| !line.is_empty()) else { return String::new() };
     let last = beginning(last, LAST_OUTPUT_CHARACTERS);
-    let text = match exception_in(output) {
+    let text = match exception_in(output).or_else(|| named_error(output)) {
         Some(exception) if exception.contains(&last) => format!("; last output: {exception}"),
         Some(exception) => format!(" after {exception}; last output: {last}"),
         None => format!("; last output: {last}"),
     };
     printable(&text)
+}
+
+fn named_error(output: &str) -> Option<String> {
+    let lines: Vec<_> = output.lines().map(str::trim).collect();
+    let error = lines[last_error(&lines)?].join(" ");
+    Some(beginning(&error, LAST_OUTPUT_CHARACTERS).to_string())
 }
 
 /// Replaces the tabs in a line with spaces, as a terminal does. Go and Java lay out their reports with tabs.
@@ -156,6 +162,13 @@ mod tests {
         assert_eq!(error_above_stack(&log.concat(), 20), Some(0..2));
         assert_eq!(error_above_usage(&["Usage: db FILE", "  FILE has the data"]), None);
         assert_eq!(error_above_usage(&[vec!["ready", "Usage: 93%"], ["request"].repeat(9)].concat()), None);
+    }
+
+    #[test]
+    fn an_error_is_named_if_advice_follows_it() {
+        let output = "Error: unknown command\n\nDid you mean this?\n\tmember\n";
+        assert_eq!(last_output(output), " after Error: unknown command; last output: member");
+        assert_eq!(last_output("Error: no\n"), "; last output: Error: no");
     }
 
     #[test]

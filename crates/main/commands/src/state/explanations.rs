@@ -24,7 +24,8 @@ const MAX_EXPLANATIONS: usize = 200;
 const ROUND_TRIPS_PER_ELECTION: u64 = 3;
 
 /// What a script gets without having asked for it, because gossip is the default.
-const GOSSIP: &str = "the store is gossip: lost messages are repaired only by `heal` and `stabilize`; for consensus, use `protocol=raft`";
+const GOSSIP: &str =
+    "the store is gossip: only `stabilize`, on healed links, repairs lost messages; for consensus, use `protocol=raft`";
 
 /// The journal of a run, and what the terminal has shown of it.
 #[derive(Default)]
