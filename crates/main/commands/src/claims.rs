@@ -5,6 +5,8 @@
 //! Deliberately missing: claims about `get` and `exec`, which take time, and counts of messages, which have a
 //! starting point. The modules of `commands/expectations` check them.
 
+mod each_server;
+
 use splitbrain_core::base::{NodeName, counted};
 use splitbrain_core::finding::{Code, Finding, GapKind};
 use splitbrain_system::{
@@ -18,6 +20,7 @@ use splitbrain_core::wire::{Completion, ErrorCode, ServerRole};
 use splitbrain_protocols::replicated::ReportedStatus;
 use splitbrain_script::{Claim, NumberCondition, PrintedPart, TextCondition, without_punctuation};
 
+use crate::claims::each_server::check_each;
 use crate::explanation::FailureSubject;
 use crate::printed_state::{printed_leader, printed_lines};
 use crate::state::{Experiment, NamedOperation};
@@ -239,63 +242,6 @@ fn can_see_roles(experiment: &Experiment) -> bool {
             .joined_servers()
             .iter()
             .any(|server| experiment.cluster().reported_status(*server).role.is_some())
-}
-
-/// Checks a claim about each of some servers. If it holds for only some, neither it nor its negation passes.
-fn check_each(
-    experiment: &mut Experiment,
-    servers: &[NodeName],
-    mut check: impl FnMut(&mut Experiment, NodeName) -> Result<CheckResult, RunError>,
-) -> Result<CheckResult, RunError> {
-    let results = servers.iter().map(|server| check(experiment, *server)).collect::<Result<Vec<_>, _>>()?;
-    if let Some(undecided) = results.iter().find(|result| result.gap.is_some()) {
-        return Ok(undecided.clone());
-    }
-    let Some(first) = results.first() else { return Ok(CheckResult::unknown(NO_SERVER)) };
-    let holds = if results.iter().all(|result| result.holds == first.holds) { first.holds } else { None };
-    let names = servers.iter().map(|server| experiment.render(server));
-    let groups = group_alike(names.zip(&results));
-    let found: Vec<_> = groups.iter().map(AlikeServers::found).collect();
-    let summary = CheckResult { holds, ..CheckResult::unknown(format!("that {}", found.join(", "))) };
-    if results.iter().all(|result| result.subject == first.subject && result.state == first.state) {
-        return Ok(CheckResult { state: first.state.clone(), subject: first.subject.clone(), ..summary });
-    }
-    let mut state = Vec::new();
-    for group in groups.iter().filter(|group| !group.result.state.is_empty()) {
-        state.push(format!("{}:", group.found()));
-        state.extend_from_slice(&group.result.state);
-    }
-    Ok(summary.with_state(state, "line"))
-}
-
-/// Servers whose results differ only in their names.
-struct AlikeServers<'r> {
-    /// The result of the first.
-    result: &'r CheckResult,
-    without_name: String,
-    others: Vec<String>,
-}
-
-impl AlikeServers<'_> {
-    fn found(&self) -> String {
-        if self.others.is_empty() {
-            self.result.found.clone()
-        } else {
-            format!("{} (likewise {})", self.result.found, self.others.join(", "))
-        }
-    }
-}
-
-fn group_alike<'r>(results: impl Iterator<Item = (String, &'r CheckResult)>) -> Vec<AlikeServers<'r>> {
-    let mut groups: Vec<AlikeServers<'r>> = Vec::new();
-    for (name, result) in results {
-        let without_name = result.found.replacen(&name, "", 1);
-        match groups.iter_mut().find(|group| group.without_name == without_name && group.result.state == result.state) {
-            Some(group) => group.others.push(name),
-            None => groups.push(AlikeServers { result, without_name, others: Vec::new() }),
-        }
-    }
-    groups
 }
 
 fn check_alive(experiment: &Experiment, server: NodeName) -> CheckResult {

@@ -37,7 +37,7 @@ pub fn last_output(output: &str) -> String {
 fn named_error(output: &str) -> Option<String> {
     let lines: Vec<_> = output.lines().map(str::trim).collect();
     let error = lines[last_error(&lines)?].join(" ");
-    Some(beginning(&error, LAST_OUTPUT_CHARACTERS).to_string())
+    Some(beginning(&error, LAST_OUTPUT_CHARACTERS))
 }
 
 /// Replaces the tabs in a line with spaces, as a terminal does. Go and Java lay out their reports with tabs.
