@@ -38,9 +38,15 @@ static void mark_shutdown(int number) {
     _exit(0);
 }
 
+// A full disk refuses only what needs a new page.
+static int append_page(int fd) {
+    static char page[4096];
+    return write(fd, page, sizeof page) == sizeof page;
+}
+
 static void ignore_failed_writes(void) {
     for (int has_hole = 0;; usleep(400000)) {
-        int fd = open("log", O_WRONLY | O_CREAT | O_APPEND, 0644), is_written = write(fd, "x", 1) == 1;
+        int fd = open("log", O_WRONLY | O_CREAT | O_APPEND, 0644), is_written = append_page(fd);
         if (is_written && !fsync(fd) && has_hole) break;
         has_hole |= !is_written;
         close(fd);
@@ -94,7 +100,9 @@ static void execute(int store, int client, char *request) {
     long offset = 8 * atol(word[words <= 3 ? 1 : 3]), old = 0, new = atol(word[words - 1]) + 1;
     if (pread(store, &old, 8, offset) < 0) fail("read");
     int writes = words == 3 || (words == 6 && old == atol(word[4]) + 1);
-    if (writes && (pwrite(store, &new, 8, offset) < 0 || fsync(store))) {
+    static int journal;
+    if (is("frozen") && !journal) journal = open("journal", O_WRONLY | O_CREAT | O_APPEND, 0644);
+    if (writes && ((journal && !append_page(journal)) || pwrite(store, &new, 8, offset) < 0 || fsync(store))) {
         while (is("frozen")) pause();
         fail("write");
     }

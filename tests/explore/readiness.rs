@@ -31,10 +31,12 @@ fn script(variant: &str, ending: &str) -> String {
 #[test]
 #[ignore = "slow"]
 fn a_server_need_not_become_ready_while_its_peers_are_unreachable() {
-    for ending in ENDINGS {
+    // Without a check, a search cannot pass.
+    let results = ["schedules: 12, found: 0", "no failure found in 12 schedules"];
+    for (ending, result) in ENDINGS.into_iter().zip(results) {
         let (report, saved) =
             master(&script("sound", ending), "explore --script s.txt --faults all,power --seeds 1..12");
-        assert!(report.contains("no failure found in 12 schedules") && saved.is_empty(), "{report}");
+        assert!(report.contains(result) && saved.is_empty(), "{report}");
     }
 }
 

@@ -83,11 +83,13 @@ fn the_files_of_all_records_are_sound() {
 fn printed_by(transcript: &str) -> String {
     let (mut is_at_console, mut must_fail) = (false, false);
     let mut block_has_negation = false;
+    let mut is_verify_all = false;
     let printed = transcript.lines().filter_map(|line| {
         if let Some((_, command)) = line.split_once(' ').filter(|(time, _)| !time.is_empty()) {
             let node = command.split_once(": ").map(|(node, _)| node.trim_start_matches(['s', 'c']));
             is_at_console = node.is_some_and(|number| number.parse::<u32>().is_ok());
             must_fail = command.starts_with("! ");
+            is_verify_all = command.ends_with("verify all");
             block_has_negation = must_fail || (block_has_negation && command != "par");
         }
         // The results of a block follow its `end`, also those of its commands that must fail.
@@ -96,6 +98,10 @@ fn printed_by(transcript: &str) -> String {
         }
         // This is the code of an expected failure, whose `!` need not begin the line above.
         if line.starts_with("         | state-of-") {
+            return None;
+        }
+        // Only the transcript has the single checks.
+        if is_verify_all && !line.starts_with("         | all: ") {
             return None;
         }
         // A command that must fail prints nothing.

@@ -216,7 +216,7 @@ fn a_failure_names_an_exception_in_a_thread_and_a_lost_write() {
     directory.write("scripts/a.txt", script);
     directory.write("a.py", program);
     let exception = "s1 logged an exception: KeyError: 'key' (a.py:2)";
-    let output = run_in(directory.path(), &[], &format!("{script}expect alive s1\n"));
+    let output = run_in(directory.path(), &[], &format!("{script}restart s1\nexpect not alive s1\n"));
     assert!(output.contains(exception) && output.contains("the crash of s1 lost the creation of saved"), "{output}");
     let output = run_in(directory.path(), &["test", "--accept"], "");
     assert!(output.starts_with("exit code: 0") && output.contains(exception), "{output}");
