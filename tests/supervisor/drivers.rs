@@ -105,7 +105,7 @@ fn the_requests_of_a_probe_are_marked_in_the_trace() {
     let project = project();
     let probes_of = |end: &str| {
         project.run(&["--out", end], format!("{ADAPTER}workload lin-kv time=1s\nwait 2s\n{end}\n"));
-        let trace = project.read(&format!("{end}/trace.jsonl"));
+        let trace = project.read(format!("{end}/trace.jsonl"));
         trace.lines().filter(|line| line.contains(r#""purpose":"probe""#) && line.contains(r#""workload""#)).count()
     };
     assert_eq!(probes_of("heal"), 0);
