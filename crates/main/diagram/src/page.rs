@@ -181,10 +181,12 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
         let past = past(diagram, index);
         (index, json!({"steps": past.steps, "lost": past.lost.iter().filter_map(on_page).collect::<Vec<_>>()}))
     };
-    let finding = |(index, finding): (usize, &DrawnFinding)| {
+    let finding_json = |index: usize| {
+        let finding = &diagram.findings[index];
         let writes = related_writes.get(index).map_or(&[][..], Vec::as_slice);
         let DrawnFinding { moment, line, text, problems, explanation, differing_read } = finding;
-        let (headline, operation) = (finding.headline(diagram), finding.operation(diagram));
+        let headline = finding.headline(diagram);
+        let operation = finding.operation(diagram);
         json!({
             "event": moment.event, "wrongAt": finding.wrong_moment(diagram).event, "line": line, "text": text,
             "headline": headline, "problems": problems, "main": finding.main_problem(), "operation": operation,
@@ -194,7 +196,7 @@ fn explanations(diagram: &Diagram, view: &View, sent: &[usize]) -> Json {
     let to = Some(view.to).filter(|to| *to != Time(u64::MAX));
     let why = view.past.as_ref().map(|past| past.operation);
     json!({
-        "findings": diagram.findings.iter().enumerate().map(finding).collect::<Vec<_>>(),
+        "findings": (0..diagram.findings.len()).map(finding_json).collect::<Vec<_>>(),
         "pasts": explained.into_iter().map(past_of).collect::<BTreeMap<_, _>>(),
         "losses": losses,
         "view": {

@@ -275,9 +275,9 @@ fn all_lie_within(source: &Source, report: &DiagnosticReport) -> bool {
         Some((_, line)) => SourceSpan { line: *line, ..place },
         None => place,
     };
-    report.shown().iter().all(|mistake| {
-        let also = mistake.also.iter().map(|(place, _)| *place);
-        also.chain([mistake.place]).all(|place| lies_within(source, written(place)))
+    report.shown().iter().all(|error| {
+        let also = error.also.iter().map(|(place, _)| *place);
+        also.chain([error.place]).all(|place| lies_within(source, written(place)))
     })
 }
 
@@ -395,16 +395,16 @@ fn almost_a_script() -> impl Strategy<Value = Vec<u8>> {
 pub(super) fn check(bytes: &[u8]) {
     let source = match Source::from_bytes("a.txt", bytes.to_vec()) {
         Ok(source) => source,
-        Err(mistakes) => {
+        Err(errors) => {
             let source = Source::empty("a.txt").with_text(decode(bytes).unwrap_err().text);
-            assert!(all_lie_within(&source, &mistakes), "{mistakes}");
+            assert!(all_lie_within(&source, &errors), "{errors}");
             // The parser gets the rest, so that such cases test it too.
             source
         }
     };
     match parse(&TABLE, &source) {
         Ok(script) => assert!(script.statements.iter().all(|statement| lies_within(&source, statement.place))),
-        Err(mistakes) => assert!(all_lie_within(&source, &mistakes), "{mistakes}"),
+        Err(errors) => assert!(all_lie_within(&source, &errors), "{errors}"),
     }
 }
 
