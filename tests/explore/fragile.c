@@ -44,14 +44,14 @@ static int append_page(int fd) {
     return write(fd, page, sizeof page) == sizeof page;
 }
 
+// It goes on for 6 s, because an earlier exit could be a correct shutdown after the disk error.
 static void ignore_failed_writes(void) {
-    for (int has_hole = 0;; usleep(400000)) {
+    for (int has_hole = 0, pages_after_hole = 0; pages_after_hole < 15; usleep(400000)) {
         int fd = open("log", O_WRONLY | O_CREAT | O_APPEND, 0644), is_written = append_page(fd);
-        if (is_written && !fsync(fd) && has_hole) break;
+        if (is_written && !fsync(fd) && has_hole) pages_after_hole++;
         has_hole |= !is_written;
         close(fd);
     }
-    sleep(1);
     fail("the log has a hole");
 }
 
