@@ -10,6 +10,7 @@ mod failover;
 mod files;
 mod http;
 mod operations;
+mod probes;
 mod read_back;
 mod redis;
 mod scenarios;

@@ -72,7 +72,7 @@ impl Display for MissingService {
 
 impl WorkloadRun {
     /// Returns whether a request only reads. A transaction does if all of its micro-operations are reads.
-    fn is_read(&self, call: &Call) -> bool {
+    pub(super) fn is_read(&self, call: &Call) -> bool {
         let steps = call.body()["txn"].as_array();
         self.workload.changes_nothing(call.body()) || steps.is_some_and(|steps| steps.iter().all(|step| step[0] == "r"))
     }

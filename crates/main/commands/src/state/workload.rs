@@ -28,6 +28,8 @@ const WRONG_ANSWERS_SHOWN: u64 = 3;
 const FINAL_TIMEOUT_FACTOR: u64 = 12;
 /// How many requests may be discarded to get a read or a write.
 const MAX_DISCARDED: usize = 32;
+/// After so many requests of one kind to a server, a probe that needs the other kind asks for it.
+const MAX_OF_ONE_KIND: usize = 15;
 
 /// The requests of clients that the master itself runs: workloads and `call`.
 #[derive(Default)]
@@ -393,28 +395,34 @@ impl WorkloadRun {
     /// Returns the next request, and the client that sends it.
     fn next_request(&mut self, cluster: &SimulatedCluster) -> Option<(usize, Json)> {
         let client = self.next_client(cluster)?;
-        if self.is_under_load() && self.loaded_requests == LoadRequests::Writes {
-            let server = self.clients[client].server;
-            // Some clients of a workload only read.
-            let free: Vec<_> = self.free_clients().filter(|other| self.clients[*other].server == server).collect();
-            for writer in free {
-                if let Some(write) = self.next_of_kind(writer, false) {
-                    return Some((writer, write));
-                }
-            }
+        if self.is_under_load()
+            && self.loaded_requests == LoadRequests::Writes
+            && let Some(write) = self.next_of_kind(self.clients[client].server, false)
+        {
+            return Some(write);
         }
         Some((client, self.workload.next(client, &mut self.rng)))
     }
 
-    /// Returns the next read or write of a client, unless the workload has too many other requests first.
-    fn next_of_kind(&mut self, client: usize, is_read: bool) -> Option<Json> {
-        for _ in 0..MAX_DISCARDED {
-            let request = self.workload.next(client, &mut self.rng);
-            if self.workload.changes_nothing(&request) == is_read {
-                return Some(request);
+    /// Returns the next read or write for a server with its client, unless the workload has too many other requests
+    /// first. Any free client may send it, because some only read.
+    fn next_of_kind(&mut self, server: NodeName, is_read: bool) -> Option<(usize, Json)> {
+        let free: Vec<_> = self.free_clients().filter(|client| self.clients[*client].server == server).collect();
+        for client in free {
+            for _ in 0..MAX_DISCARDED {
+                let request = self.workload.next(client, &mut self.rng);
+                if self.workload.changes_nothing(&request) == is_read {
+                    return Some((client, request));
+                }
             }
         }
         None
+    }
+
+    /// Returns whether the last requests to a server were all reads, or with `is_read` false, all writes.
+    fn has_sent_only(&self, server: NodeName, is_read: bool) -> bool {
+        let latest = self.operations.iter().rev().filter(|call| call.asked() == server).take(MAX_OF_ONE_KIND);
+        latest.take_while(|call| self.is_read(call) == is_read).count() == MAX_OF_ONE_KIND
     }
 
     /// Returns whether the requests are typed at consoles.
@@ -433,11 +441,13 @@ impl WorkloadRun {
     ) -> Result<Option<usize>, RunError> {
         let Some(client) = self.probing_client_of(server) else { return Ok(None) };
         let lacking = match lacks_read {
-            // A console may take only a few requests during a probe, so random ones might all be of one kind.
-            Some(is_read) if self.has_consoles() => self.next_of_kind(client, is_read),
+            // A server must not fail for a kind of request that it never got. A console may take only a few in all.
+            Some(is_read) if self.has_consoles() || self.has_sent_only(server, !is_read) => {
+                self.next_of_kind(server, is_read)
+            }
             _ => None,
         };
-        let request = lacking.unwrap_or_else(|| self.workload.next(client, &mut self.rng));
+        let (client, request) = lacking.unwrap_or_else(|| (client, self.workload.next(client, &mut self.rng)));
         // A client library gets all its time, because it may have to try several servers.
         let timeout = if self.is_at_clients() { self.pace.timeout } else { timeout };
         cluster.annotate(&Annotation::Purpose(Purpose::Probe));
