@@ -1,8 +1,8 @@
 //! Runs the scripts in `examples/bugs` with Debian's packages. A script fails with its symptom if Debian's release has
 //! the bug, and passes if that release has the fix or the script is changed to a safe setting.
 //!
-//! The scripts that use `calls/` are not run, because they need releases from PyPI. Nor is `ovsdb-pre-vote`, which needs
-//! the libraries of a later Debian. Consul comes from conda-forge.
+//! The scripts that use `calls/` are not run, because they need releases from PyPI. Nor are `ovsdb-pre-vote` and
+//! `nats-vote-term`, which need packages of a later Debian. Consul comes from conda-forge.
 //!
 //! `needs` cannot declare python3-plyvel, python3-pysyncobj and python3-redis, which have no executable.
 
@@ -118,6 +118,14 @@ fn jetstream_loses_messages_after_one_flipped_bit() {
     };
     assert!((1..=12).any(loses_writes));
     assert_passes(&script("nats-7549.txt").replace("disk s1 flip", "# disk s1 flip"));
+}
+
+#[needs("/usr/sbin/nats-server", python3, ptrace)]
+#[test]
+#[ignore = "slow"]
+fn a_jetstream_replica_keeps_an_uncommitted_message() {
+    assert_fails("nats-uncommitted.txt", "found the output \"2\"");
+    assert_passes(&script("nats-uncommitted.txt").replace("  isolate s$i\n", "").replace("  heal\n", ""));
 }
 
 #[needs("/usr/sbin/slapd", ldapadd, ptrace)]
