@@ -30,6 +30,7 @@ fn only_declared_names_are_replaced() {
         ("repeat 1\nput c1 $$x $${x}\nend\n", "put c1 $x ${x}\n"),
         ("param x=1\nput c1 $x${x}0 $$x$${x}$HOME$$-$1{id} # $y\n", "put c1 110 $x${x}$HOME$$-$1{id} # $y\n"),
         ("repeat 2 as i\nrepeat $i as j\nget c1 $i$j\nend\nend\n", "get c1 11\nget c1 21\nget c1 22\n"),
+        ("repeat 2 as=i\nget c1 $i\nend\n", "get c1 1\nget c1 2\n"),
         ("par\nrepeat 2 as i\nget c1 $i\nend\nend\n", "par\nget c1 1\nget c1 2\nend\n"),
         ("param fault = \"crash s1\"\n$fault\n", "crash s1\n"),
         ("repeat 1\nheal\nend\ndone\n", "heal\ndone\n"),

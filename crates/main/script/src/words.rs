@@ -61,6 +61,11 @@ impl<'l> Word<'l> {
         Self { text, range: start..start + text.len(), value: None }
     }
 
+    /// Returns whether the word is this keyword, alone or with `=` and a value.
+    pub(super) fn is_keyword(&self, keyword: &str) -> bool {
+        self.text.split('=').next() == Some(keyword)
+    }
+
     /// Splits the word at a separator. Each part is a word with its place in the line.
     pub(super) fn split(&self, separator: char) -> impl Iterator<Item = Self> + use<'l> {
         let mut start = self.range.start;

@@ -161,7 +161,7 @@ parameter_kinds! {
     };
     /// All messages of a [`MessageSelector`], which must not have `next`.
     AllMessages: MessageSelector, Messages, |_| "[TYPE] A [->] B".to_owned() => |reader, _, word| {
-        if word.text.split('=').next() == Some(NEXT) {
+        if word.is_keyword(NEXT) {
             let expected = "this command affects all matching messages; to release only some, use `deliver next`";
             let what = format!("cannot be used with `{}`", reader.typed);
             reader.refuse::<()>(word, &what, expected);

@@ -90,7 +90,7 @@ impl<'r> ArgumentReader<'r> {
             last = Word::at(first.range.start, &self.line.text[first.range.start..self.words.end]);
         }
         let wanted = self.number_condition(&last)?;
-        let keyword = self.peek().filter(|word| word.text.split('=').next() == Some(SINCE));
+        let keyword = self.peek().filter(|word| word.is_keyword(SINCE));
         let since = match keyword {
             Some(keyword) => Some(self.since_clause(&keyword)?),
             None => None,

@@ -261,6 +261,10 @@ fn parse_directive(line: &str, head: &Word<'_>) -> Option<(ItemKind, Option<usiz
         (REPEAT, [times, "as", counter]) if is_name(counter) => {
             ItemKind::Repeat { times: unquoted(times), counter: Some((*counter).to_owned()), end: 0 }
         }
+        (REPEAT, [times, option]) => {
+            let counter = option.strip_prefix("as=").filter(|counter| is_name(counter))?;
+            ItemKind::Repeat { times: unquoted(times), counter: Some(counter.to_owned()), end: 0 }
+        }
         _ => return None,
     };
     if reader.error.is_some() {
