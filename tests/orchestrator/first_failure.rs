@@ -51,6 +51,31 @@ fn white_space_at_the_end_of_a_value_shows() {
 }
 
 #[test]
+fn a_line_break_in_a_value_differs_from_a_backslash() {
+    let printed = screen_of_script("cluster servers=1 clients=1\nput c1 x \"a\\nb\"\nexpect get c1 x == a\\nb\n");
+    assert!(printed.contains(r#"found the value `"a\nb"`"#), "{printed}");
+}
+
+/// Returns the number 1 for every key.
+const NUMERIC_SERVER: &str = r#"import json, sys
+for line in sys.stdin:
+    request = json.loads(line)
+    body = {"type": request["body"]["type"] + "_ok", "in_reply_to": request["body"]["msg_id"]}
+    if body["type"] == "read_ok":
+        body["value"] = 1
+    print(json.dumps({"src": request["dest"], "dest": request["src"], "body": body}), flush=True)
+"#;
+
+#[needs(python3, ptrace)]
+#[test]
+fn a_number_that_is_returned_for_a_string_is_named() {
+    let script = "run \"python3 server.py\" agreement consensus\ncluster servers=1 clients=1\n\
+                  put c1 x 1\nget c1 x\nverify linearizable\n";
+    let printed = screen_of(&Project::with_files(&[("server.py", NUMERIC_SERVER), ("s.txt", script)]), &["s.txt"]);
+    assert!(printed.contains("a string was written, and an integer was returned"), "{printed}");
+}
+
+#[test]
 fn white_space_at_the_end_of_a_line_of_a_store_shows() {
     let printed = screen_of_script("cluster servers=1 clients=1\nput c1 x \"1 \"\nexpect store s1 == \"x:1\"\n");
     assert!(printed.contains("| \"x:1 \""), "{printed}");

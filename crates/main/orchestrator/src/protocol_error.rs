@@ -354,13 +354,14 @@ impl Quoted {
         Self(format!("{} ({length} bytes)", Self::beginning_of(beginning)))
     }
 
-    /// Quotes a key or a value. Double quotes show that it is empty, or has white space at an end.
+    /// Quotes a key or a value. Double quotes show that it is empty, has white space at an end, or has escapes.
     #[must_use]
     pub fn value(text: &str) -> Self {
-        if !text.is_empty() && text.trim() == text {
+        if !text.is_empty() && text.trim() == text && !text.contains(char::is_control) {
             return Self::new(text.as_bytes());
         }
-        Self::new(format!("\"{text}\"").as_bytes())
+        let escaped = text.replace('\\', "\\\\");
+        Self::new(format!("\"{escaped}\"").as_bytes())
     }
 
     /// Quotes a sentence, which is cut only if it is much longer than the quote of a line.

@@ -1,6 +1,7 @@
 //! Names the write that has produced a value, and the writes that a reader may have expected instead.
 
 use splitbrain_core::base::NodeName;
+use splitbrain_core::store::Value;
 use splitbrain_core::wire::{Completion, ErrorCode};
 use splitbrain_orchestrator::Quoted;
 
@@ -66,6 +67,9 @@ impl<'j> Explainer<'j> {
                 lines.push(self.describe_absence(&format!("`{}`", Quoted::value(key))));
             }
             (None, ..) => {}
+        }
+        if self.follows_checker && !self.has_other_writers {
+            lines.extend(reader.and_then(|reader| describe_changed_type(reader, &sources)));
         }
         self.describe_other_writes(&writes, &mut named, &mut lines);
         if self.has_other_writers && !named.is_empty() {
@@ -233,6 +237,29 @@ impl<'j> Explainer<'j> {
     fn describe_faults_since(&self, writes: &[&OperationRecord], last: u64) -> Option<String> {
         let first = writes.iter().map(|write| beginning_of(write)).min()?;
         faults::describe_since(self.journal, first, last)
+    }
+}
+
+/// Says that a read has returned a value which only prints like those of its `sources`, such as a number for a string.
+fn describe_changed_type(reader: &OperationRecord, sources: &[&OperationRecord]) -> Option<String> {
+    let Completion::Ok(response) = &reader.end.as_ref()?.completion else { return None };
+    let found = response.value.as_ref()?;
+    if sources.iter().any(|source| source.written_value() == Some(found)) {
+        return None;
+    }
+    let written = sources.last()?.written_value()?;
+    Some(format!(
+        "its type has changed: {} was written, and {} was returned; the server must keep the type",
+        describe_type(written),
+        describe_type(found)
+    ))
+}
+
+fn describe_type(value: &Value) -> &'static str {
+    match value {
+        Value::Text(_) => "a string",
+        Value::Integer(_) => "an integer",
+        Value::Literal(_) => "a value that is no string",
     }
 }
 
