@@ -221,8 +221,9 @@ impl ProbeService {
         }
         let limit = self.time.unwrap_or_else(|| default_limit(experiment));
         let earlier_requests = count_ended(experiment);
+        let first = experiment.workloads().running.as_ref().expect("there is no obstacle").operations.len();
         let outcome = match await_service(experiment, &goal, limit)? {
-            Some(missing) => match blocked_console(experiment, &goal, missing) {
+            Some(missing) => match why_untried(experiment, first, &goal, missing) {
                 Some(reason) => CheckOutcome::inconclusive(
                     experiment.render(format_args!("{missing} within {limit}, but {reason}")),
                 ),
@@ -245,14 +246,15 @@ fn default_limit(experiment: &Experiment) -> Span {
     PROBE_LIMIT.max(stated.times(PROBE_TIMEOUTS)) + longest_open_line(experiment, run).times(2)
 }
 
-/// Returns why a console that could have given the missing service has got no request, if that is so.
-fn blocked_console(experiment: &Experiment, goal: &ServiceGoal, missing: MissingService) -> Option<String> {
+/// Returns why `operations[first..]` have not put the missing service to the test, if that is so.
+fn why_untried(experiment: &Experiment, first: usize, goal: &ServiceGoal, missing: MissingService) -> Option<String> {
     let run = experiment.workloads().running.as_ref().expect("it still runs");
-    let is_asked = |server| match missing.server {
-        Some(owing) => owing == server,
-        None => goal.servers.as_ref().is_none_or(|servers| servers.contains(&server)),
-    };
-    run.clients.iter().filter(|client| is_asked(client.server)).find_map(|client| unproven_silence(experiment, client))
+    let mut clients = run.clients.iter().filter(|client| goal.could_give(client.server, missing));
+    if let Some(reason) = clients.find_map(|client| unproven_silence(experiment, client)) {
+        return Some(reason);
+    }
+    let reason = "none was sent, and other requests succeeded; raise `within`, or end the `load` first";
+    run.is_untried(first, goal, missing).then(|| reason.to_owned())
 }
 
 /// Returns how many requests of the running workload have ended.

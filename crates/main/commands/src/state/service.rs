@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
 
+use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome};
 use splitbrain_core::base::NodeName;
 
 use crate::state::workload::WorkloadRun;
 
-/// After this many requests without a read, or without a write, a workload is taken to have none.
+/// After this many requests of its own choice without a read, or without a write, a workload is taken to have none.
 const SAMPLE: usize = 32;
 
 /// The requests that each server must serve. For the others, one server is enough.
@@ -46,6 +47,16 @@ pub struct ServiceGoal {
     pub each: Option<EachServes>,
 }
 
+impl ServiceGoal {
+    /// Returns whether this server could give a service that is missing.
+    pub fn could_give(&self, server: NodeName, missing: MissingService) -> bool {
+        match missing.server {
+            Some(owing) => owing == server,
+            None => self.servers.as_ref().is_none_or(|servers| servers.contains(&server)),
+        }
+    }
+}
+
 /// Requests that have not succeeded yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MissingService {
@@ -72,9 +83,9 @@ impl Display for MissingService {
 
 impl WorkloadRun {
     /// Returns whether a request only reads. A transaction does if all of its micro-operations are reads.
-    pub(super) fn is_read(&self, call: &Call) -> bool {
-        let steps = call.body()["txn"].as_array();
-        self.workload.changes_nothing(call.body()) || steps.is_some_and(|steps| steps.iter().all(|step| step[0] == "r"))
+    pub(super) fn is_read(&self, request: &Json) -> bool {
+        let steps = request["txn"].as_array();
+        self.workload.changes_nothing(request) || steps.is_some_and(|steps| steps.iter().all(|step| step[0] == "r"))
     }
 
     /// Returns the servers that get requests before the final ones.
@@ -92,7 +103,7 @@ impl WorkloadRun {
         self.operations.iter().skip(first).filter(move |call| {
             // A server that cannot write may still refuse a compare-and-set.
             let is_served = if is_read { call.shows_state() } else { call.succeeded().is_some() };
-            is_served && self.is_read(call) == is_read
+            is_served && self.is_read(call.body()) == is_read
         })
     }
 
@@ -105,10 +116,11 @@ impl WorkloadRun {
         let owing = &servers - &self.optional_servers;
         // One driver that works must not hide another that is stuck.
         let each = if self.has_drivers() { Some(EachServes::All) } else { goal.each };
+        let has_sample = self.operations.len() - self.loaded_writes >= SAMPLE;
         let mut missing = Vec::new();
         for is_read in [false, true] {
-            let is_sent = self.operations.iter().any(|call| self.is_read(call) == is_read);
-            if !is_sent && self.operations.len() >= SAMPLE || is_read && self.workload.only_writes() {
+            let is_sent = self.operations.iter().any(|call| self.is_read(call.body()) == is_read);
+            if !is_sent && has_sample || is_read && self.workload.only_writes() {
                 continue;
             }
             let each_must_serve = match each {
@@ -133,6 +145,15 @@ impl WorkloadRun {
             }
         }
         missing
+    }
+
+    /// Returns whether `operations[first..]` have no request for a missing service, although its servers have served others.
+    pub fn is_untried(&self, first: usize, goal: &ServiceGoal, missing: MissingService) -> bool {
+        let Some(is_read) = missing.is_read else { return false };
+        let is_relevant = |call: &&Call| goal.could_give(call.asked(), missing);
+        let mut requests = self.operations[first..].iter().filter(is_relevant);
+        let is_tried = requests.any(|call| self.is_read(call.body()) == is_read);
+        !is_tried && self.served(first, !is_read).any(|call| is_relevant(&call))
     }
 
     /// Returns whether a server has served or rejected any of `operations[first..]`.

@@ -28,7 +28,8 @@ const WRONG_ANSWERS_SHOWN: u64 = 3;
 const FINAL_TIMEOUT_FACTOR: u64 = 12;
 /// How many requests may be discarded to get a read or a write.
 const MAX_DISCARDED: usize = 32;
-/// After so many requests of one kind to a server, a probe that needs the other kind asks for it.
+/// After so many requests of one kind to a server, a probe that needs the other kind asks for it. An earlier write could
+/// cure stale state before a read shows it.
 const MAX_OF_ONE_KIND: usize = 15;
 
 /// The requests of clients that the master itself runs: workloads and `call`.
@@ -83,6 +84,8 @@ pub struct WorkloadRun {
     loads_all: bool,
     /// The requests that `load` sends.
     loaded_requests: LoadRequests,
+    /// How many of `operations` are writes because `load` has asked for those.
+    pub(super) loaded_writes: usize,
     /// When the servers have passed the last `probe`.
     pub served_at: Option<Time>,
     /// For each server, the error of the last request that it did not serve, unless that request timed out.
@@ -267,6 +270,7 @@ impl WorkloadRun {
             loaded: VecDeque::new(),
             loads_all: false,
             loaded_requests: LoadRequests::All,
+            loaded_writes: 0,
             served_at: None,
             last_errors: BTreeMap::new(),
             rng,
@@ -399,6 +403,7 @@ impl WorkloadRun {
             && self.loaded_requests == LoadRequests::Writes
             && let Some(write) = self.next_of_kind(self.clients[client].server, false)
         {
+            self.loaded_writes += 1;
             return Some(write);
         }
         Some((client, self.workload.next(client, &mut self.rng)))
@@ -411,7 +416,7 @@ impl WorkloadRun {
         for client in free {
             for _ in 0..MAX_DISCARDED {
                 let request = self.workload.next(client, &mut self.rng);
-                if self.workload.changes_nothing(&request) == is_read {
+                if self.is_read(&request) == is_read {
                     return Some((client, request));
                 }
             }
@@ -422,7 +427,7 @@ impl WorkloadRun {
     /// Returns whether the last requests to a server were all reads, or with `is_read` false, all writes.
     fn has_sent_only(&self, server: NodeName, is_read: bool) -> bool {
         let latest = self.operations.iter().rev().filter(|call| call.asked() == server).take(MAX_OF_ONE_KIND);
-        latest.take_while(|call| self.is_read(call) == is_read).count() == MAX_OF_ONE_KIND
+        latest.take_while(|call| self.is_read(call.body()) == is_read).count() == MAX_OF_ONE_KIND
     }
 
     /// Returns whether the requests are typed at consoles.
@@ -441,7 +446,7 @@ impl WorkloadRun {
     ) -> Result<Option<usize>, RunError> {
         let Some(client) = self.probing_client_of(server) else { return Ok(None) };
         let lacking = match lacks_read {
-            // A server must not fail for a kind of request that it never got. A console may take only a few in all.
+            // Random requests may all be of one kind, above all the few that a console takes during a probe.
             Some(is_read) if self.has_consoles() || self.has_sent_only(server, !is_read) => {
                 self.next_of_kind(server, is_read)
             }
