@@ -18,7 +18,7 @@ use crate::commands::workloads::{describe_open_line, longest_open_line, unproven
 use crate::execution::advance_or_idle;
 use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation};
 use crate::roles::resolve_members;
-use crate::state::{EachServes, Experiment, LoadRequests, MissingService, Pace, ServiceGoal};
+use crate::state::{EachServes, Experiment, LoadRequests, MAX_OF_ONE_KIND, MissingService, Pace, ServiceGoal};
 use splitbrain_orchestrator::RunError;
 
 /// The limit of `probe`, unless the script sets another or the system is slow.
@@ -29,8 +29,8 @@ const PROBE_TIMEOUTS: u64 = 6;
 const MIN_PAUSE: Span = Span::milliseconds(20);
 const MIN_TIMEOUT: Span = Span::milliseconds(200);
 /// How many requests a server gets in one round while they succeed. The workload chooses them, so it takes several to
-/// get both a read and a write.
-const ROUND_REQUESTS: u32 = 16;
+/// get both a read and a write. The last one is certain to be of the missing kind.
+const ROUND_REQUESTS: usize = MAX_OF_ONE_KIND + 1;
 
 arguments! {
     /// `load [RATE] [of=SERVERS] [requests=all|writes]`
@@ -173,7 +173,8 @@ impl Command for ProbeService {
                       must succeed within TIME (60s by default, and more for a system with a long `timeout`). One server is enough, unless `each` says that \
                       every one must serve all requests, serve reads, or at least respond with a rejection. \
                       With a `driver`, every client must be served, or those that `of` names. A workload without reads needs only a write. The \
-                      requests are part of the workload's history, and are sent even after its `time` is over.\n\n\
+                      requests are part of the workload's history, and are sent even after its `time` is over. \
+                      If requests succeed, but no read or no write could be sent in time, the check is undecided.\n\n\
                       Without `of`, each `healthcheck` of the script must pass first, and then no workload is needed. \
                       With `timeout=continue`, the command only waits for the health checks, and cannot fail.",
             example: "probe within 30s each=all",
@@ -274,7 +275,7 @@ pub fn await_service(
     let run = experiment.workloads().running.as_ref().expect("the caller has checked it");
     let first = run.operations.len();
     // For each server, the index of its last request, and the number of its requests in this round.
-    let mut probes = BTreeMap::<_, (usize, u32)>::new();
+    let mut probes = BTreeMap::<_, (usize, usize)>::new();
     let mut next_round = begin;
     let mut seen_moments = None;
     loop {

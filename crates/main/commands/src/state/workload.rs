@@ -30,7 +30,7 @@ const FINAL_TIMEOUT_FACTOR: u64 = 12;
 const MAX_DISCARDED: usize = 32;
 /// After so many requests of one kind to a server, a probe that needs the other kind asks for it. An earlier write could
 /// cure stale state before a read shows it.
-const MAX_OF_ONE_KIND: usize = 15;
+pub const MAX_OF_ONE_KIND: usize = 15;
 
 /// The requests of clients that the master itself runs: workloads and `call`.
 #[derive(Default)]

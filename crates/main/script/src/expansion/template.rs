@@ -257,13 +257,17 @@ fn parse_directive(line: &str, head: &Word<'_>) -> Option<(ItemKind, Option<usiz
             ItemKind::Param { name: name.to_owned(), values: words.iter().copied().step_by(2).map(unquoted).collect() }
         }
         (INCLUDE, [path]) => ItemKind::Include { path: unquoted(path) },
-        (REPEAT, [times]) => ItemKind::Repeat { times: unquoted(times), counter: None, end: 0 },
-        (REPEAT, [times, "as", counter]) if is_name(counter) => {
-            ItemKind::Repeat { times: unquoted(times), counter: Some((*counter).to_owned()), end: 0 }
-        }
-        (REPEAT, [times, option]) => {
-            let counter = option.strip_prefix("as=").filter(|counter| is_name(counter))?;
-            ItemKind::Repeat { times: unquoted(times), counter: Some(counter.to_owned()), end: 0 }
+        (REPEAT, [times, options @ ..]) => {
+            let counter = match *options {
+                [] => None,
+                ["as", counter] => Some(counter),
+                [option] => Some(option.strip_prefix("as=")?),
+                _ => return None,
+            };
+            if !counter.is_none_or(is_name) {
+                return None;
+            }
+            ItemKind::Repeat { times: unquoted(times), counter: counter.map(str::to_owned), end: 0 }
         }
         _ => return None,
     };
