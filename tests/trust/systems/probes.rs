@@ -61,3 +61,67 @@ fn a_load_of_writes_that_leaves_no_client_for_a_read_neither_passes_nor_fails() 
     let lines = "delay * * 100ms\nworkload lin-kv time=1ms clients=3\nload 1000 requests=writes\nwait 10s";
     assert_says(&run_on_raft(&format!("{lines}\nprobe within 5s each=all")), 5, "no read succeeded");
 }
+
+#[test]
+fn a_write_that_is_sent_just_before_the_limit_fails_no_server() {
+    for limit in [310, 330, 350] {
+        let output = run_on_raft(&format!("{LOAD_ON_OTHERS}\nprobe within {limit}ms of=s1"));
+        assert!(output.contains("none was sent in time") || output.starts_with("exit code: 0\n"), "{output}");
+    }
+}
+
+#[test]
+fn an_untried_server_hides_no_server_that_is_down() {
+    let lines = "delay * * 100ms\nworkload lin-kv time=1ms clients=3\nload 1000 requests=writes of=s1\nwait 5s";
+    assert_says(&run_on_raft(&format!("{lines}\ncrash s3\nprobe within 5s each=reads")), 1, "s3 is down");
+}
+
+/// The console of the client in the second argument serves nothing.
+const CONSOLE: &str = r#"while read -r command key value; do
+  case $1-$command in
+    "$2"-*) echo "no response" ;;
+    *-put) echo "$value" >"key-$key"; echo stored ;;
+    *-get) if read -r value 2>/dev/null <"key-$key"; then echo "value $value"; else echo absent; fi ;;
+  esac
+done
+"#;
+
+#[needs(ptrace)]
+#[test]
+fn one_console_that_works_is_enough() {
+    for broken in ["c1", "c2"] {
+        let project = Project::with_files(&[("console.sh", CONSOLE)]);
+        let script = format!(
+            r#"run "sleep infinity" client="sh console.sh {{name}} {broken}" agreement consensus network=localhost
+console put "put {{key}} {{value}}" ok="^stored" unknown="^no response"
+console get "get {{key}}" ok="^value (.*)" missing="^absent" unknown="^no response"
+cluster servers=1 clients=2
+workload lin-kv rate=20 time=1s
+wait 2s
+probe within 10s
+"#
+        );
+        assert_says(&run(&project, &script), 0, "lin-kv: valid");
+    }
+}
+
+/// Takes 100 ms for each request of `echo` or `unique-ids`.
+const SLOW_SERVER: &str = r#"import json, sys, time
+for number, line in enumerate(sys.stdin):
+    time.sleep(0.1)
+    request = json.loads(line)
+    body = request["body"]
+    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"], "echo": body.get("echo"), "id": number}
+    print(json.dumps({"src": request["dest"], "dest": request["src"], "body": reply}), flush=True)
+"#;
+
+#[needs(python3, ptrace)]
+#[test]
+fn a_workload_without_reads_needs_none_under_a_load_of_writes() {
+    let project = Project::with_files(&[("server.py", SLOW_SERVER)]);
+    for workload in ["echo", "unique-ids"] {
+        let start = format!("run \"python3 -S server.py\"\ncluster servers=1\nworkload {workload} time=1ms clients=1");
+        let script = format!("{start}\nload 1000 requests=writes\nwait 1s\nprobe within 1s\nload\n");
+        assert_says(&run(&project, &script), 0, &format!("{workload}: valid"));
+    }
+}

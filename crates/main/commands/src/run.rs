@@ -464,7 +464,7 @@ impl Runner {
                 return Ok(false);
             }
             let missing = await_service(&mut runner.experiment, goal, *limit)?;
-            Ok(missing.is_none())
+            Ok(missing.is_empty())
         })
     }
 

@@ -51,7 +51,7 @@ pub use reports::{BufferedOutput, CommandName, CommandOutput, ExpectedFailure};
 pub use restarts::PolicyRestarts;
 pub use role_choices::{ChoicePurpose, Contradiction, RoleChoice, RoleChoices, ServerCondition, is_random};
 pub use role_state::RoleState;
-pub use service::{EachServes, MissingService, ServiceGoal};
+pub use service::{EachServes, MissingService, ProbePeriod, ServiceGoal};
 pub use workload::{FinishedWorkload, LoadRequests, MAX_OF_ONE_KIND, Pace, WorkloadClient, WorkloadRun, Workloads};
 pub use workload_console::WorkloadConsole;
 

@@ -22,6 +22,10 @@ impl Workload for Echo {
         (round == 0).then(|| json!({"type": "echo", "echo": "Please echo a last time"}))
     }
 
+    fn only_writes(&self) -> bool {
+        true
+    }
+
     fn is_answered_alone(&self) -> bool {
         true
     }

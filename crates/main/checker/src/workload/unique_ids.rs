@@ -35,6 +35,10 @@ impl Workload for UniqueIds {
         Some("id")
     }
 
+    fn only_writes(&self) -> bool {
+        true
+    }
+
     fn note_others(&mut self, others: &[Call]) {
         self.others = others.iter().filter(|operation| operation.kind() == "generate").cloned().collect();
     }

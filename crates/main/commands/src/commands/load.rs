@@ -18,7 +18,9 @@ use crate::commands::workloads::{describe_open_line, longest_open_line, unproven
 use crate::execution::advance_or_idle;
 use crate::judge::{CheckOutcome, CheckViolation, RenderedViolation};
 use crate::roles::resolve_members;
-use crate::state::{EachServes, Experiment, LoadRequests, MAX_OF_ONE_KIND, MissingService, Pace, ServiceGoal};
+use crate::state::{
+    EachServes, Experiment, LoadRequests, MAX_OF_ONE_KIND, MissingService, Pace, ProbePeriod, ServiceGoal,
+};
 use splitbrain_orchestrator::RunError;
 
 /// The limit of `probe`, unless the script sets another or the system is slow.
@@ -174,7 +176,8 @@ impl Command for ProbeService {
                       every one must serve all requests, serve reads, or at least respond with a rejection. \
                       With a `driver`, every client must be served, or those that `of` names. A workload without reads needs only a write. The \
                       requests are part of the workload's history, and are sent even after its `time` is over. \
-                      If requests succeed, but no read or no write could be sent in time, the check is undecided.\n\n\
+                      If requests succeed, but no read or no write could be sent in time, the check is undecided. A request \
+                      that is still open counts only if it was sent in the first half of TIME.\n\n\
                       Without `of`, each `healthcheck` of the script must pass first, and then no workload is needed. \
                       With `timeout=continue`, the command only waits for the health checks, and cannot fail.",
             example: "probe within 30s each=all",
@@ -223,17 +226,20 @@ impl ProbeService {
         let limit = self.time.unwrap_or_else(|| default_limit(experiment));
         let earlier_requests = count_ended(experiment);
         let first = experiment.workloads().running.as_ref().expect("there is no obstacle").operations.len();
-        let outcome = match await_service(experiment, &goal, limit)? {
-            Some(missing) => match why_untried(experiment, first, &goal, missing) {
-                Some(reason) => CheckOutcome::inconclusive(
-                    experiment.render(format_args!("{missing} within {limit}, but {reason}")),
+        let period = ProbePeriod { first, halfway: experiment.cluster().now() + Span(limit.0 / 2) };
+        let missing = await_service(experiment, &goal, limit)?;
+        let outcome = if missing.is_empty() {
+            experiment.judge_mut().note_pass("liveness");
+            // The end of the workload decides whether the responses were right.
+            CheckOutcome::held_for(count_ended(experiment) - earlier_requests, "request").insufficient()
+        } else {
+            let reasons = missing.into_iter().map(|service| (service, why_untried(experiment, period, &goal, service)));
+            // A service that was not tried must not hide one that has failed.
+            match reasons.min_by_key(|(_, reason)| reason.is_some()).expect("one is missing") {
+                (service, None) => CheckOutcome::Violated(describe_outage(experiment, &goal, service, limit)),
+                (service, Some(reason)) => CheckOutcome::inconclusive(
+                    experiment.render(format_args!("{service} within {limit}, but {reason}")),
                 ),
-                None => CheckOutcome::Violated(describe_outage(experiment, &goal, missing, limit)),
-            },
-            None => {
-                experiment.judge_mut().note_pass("liveness");
-                // The end of the workload decides whether the responses were right.
-                CheckOutcome::held_for(count_ended(experiment) - earlier_requests, "request").insufficient()
             }
         };
         experiment.conclude("probe", outcome)
@@ -247,15 +253,20 @@ fn default_limit(experiment: &Experiment) -> Span {
     PROBE_LIMIT.max(stated.times(PROBE_TIMEOUTS)) + longest_open_line(experiment, run).times(2)
 }
 
-/// Returns why `operations[first..]` have not put the missing service to the test, if that is so.
-fn why_untried(experiment: &Experiment, first: usize, goal: &ServiceGoal, missing: MissingService) -> Option<String> {
+/// Returns why a probe has not put the missing service to the test, if that is so.
+fn why_untried(
+    experiment: &Experiment,
+    period: ProbePeriod,
+    goal: &ServiceGoal,
+    missing: MissingService,
+) -> Option<String> {
     let run = experiment.workloads().running.as_ref().expect("it still runs");
     let mut clients = run.clients.iter().filter(|client| goal.could_give(client.server, missing));
     if let Some(reason) = clients.find_map(|client| unproven_silence(experiment, client)) {
         return Some(reason);
     }
-    let reason = "none was sent, and other requests succeeded; raise `within`, or end the `load` first";
-    run.is_untried(first, goal, missing).then(|| reason.to_owned())
+    let reason = "none was sent in time, and other requests succeeded; raise `within`, or end the `load` first";
+    run.is_untried(period, goal, missing).then(|| reason.to_owned())
 }
 
 /// Returns how many requests of the running workload have ended.
@@ -269,7 +280,7 @@ pub fn await_service(
     experiment: &mut Experiment,
     goal: &ServiceGoal,
     limit: Span,
-) -> Result<Option<MissingService>, RunError> {
+) -> Result<Vec<MissingService>, RunError> {
     let begin = experiment.cluster().now();
     let longest_timeout = request_timeout(experiment);
     let run = experiment.workloads().running.as_ref().expect("the caller has checked it");
@@ -290,7 +301,7 @@ pub fn await_service(
             let missing = run.missing_service(first, goal);
             if missing.is_empty() || elapsed >= limit {
                 run.served_at = missing.is_empty().then_some(now);
-                return Ok(missing.first().copied());
+                return Ok(missing);
             }
             // A request that an outage has swallowed must not hide the end of that outage for long.
             let timeout = elapsed.clamp(MIN_TIMEOUT, longest_timeout);

@@ -64,7 +64,7 @@ fn is_served(experiment: &mut Experiment, servers: &[NodeName]) -> Result<bool, 
             return Ok(false);
         }
         let goal = ServiceGoal { servers: Some(servers.to_vec()), each: Some(EachServes::All) };
-        return Ok(await_service(experiment, &goal, FIRST_PAUSE)?.is_none());
+        return Ok(await_service(experiment, &goal, FIRST_PAUSE)?.is_empty());
     }
     let nodes = experiment.cluster().node_names();
     let is_free = |node: &NodeName| can_probe(experiment, *node) && !experiment.system().operations().is_busy(*node);

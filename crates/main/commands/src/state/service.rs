@@ -5,7 +5,7 @@ use std::fmt::{self, Display, Formatter};
 
 use serde_json::Value as Json;
 use splitbrain_checker::history::{Call, CallOutcome};
-use splitbrain_core::base::NodeName;
+use splitbrain_core::base::{NodeName, Time};
 
 use crate::state::workload::WorkloadRun;
 
@@ -55,6 +55,15 @@ impl ServiceGoal {
             None => self.servers.as_ref().is_none_or(|servers| servers.contains(&server)),
         }
     }
+}
+
+/// The part of a workload by which a probe is judged.
+#[derive(Clone, Copy, Debug)]
+pub struct ProbePeriod {
+    /// The index of its first request in `operations`.
+    pub first: usize,
+    /// When half of its time has passed. A later request that is still open at the end says nothing against a server.
+    pub halfway: Time,
 }
 
 /// Requests that have not succeeded yet.
@@ -147,13 +156,15 @@ impl WorkloadRun {
         missing
     }
 
-    /// Returns whether `operations[first..]` have no request for a missing service, although its servers have served others.
-    pub fn is_untried(&self, first: usize, goal: &ServiceGoal, missing: MissingService) -> bool {
+    /// Returns whether a probe has made no request for a missing service in time, although its servers have served
+    /// others.
+    pub fn is_untried(&self, probe: ProbePeriod, goal: &ServiceGoal, missing: MissingService) -> bool {
         let Some(is_read) = missing.is_read else { return false };
         let is_relevant = |call: &&Call| goal.could_give(call.asked(), missing);
-        let mut requests = self.operations[first..].iter().filter(is_relevant);
+        let has_had_time = |call: &&Call| call.ended.is_some() || call.begun.at <= probe.halfway;
+        let mut requests = self.operations[probe.first..].iter().filter(is_relevant).filter(has_had_time);
         let is_tried = requests.any(|call| self.is_read(call.body()) == is_read);
-        !is_tried && self.served(first, !is_read).any(|call| is_relevant(&call))
+        !is_tried && self.served(probe.first, !is_read).any(|call| is_relevant(&call))
     }
 
     /// Returns whether a server has served or rejected any of `operations[first..]`.

@@ -401,7 +401,7 @@ impl WorkloadRun {
         let client = self.next_client(cluster)?;
         if self.is_under_load()
             && self.loaded_requests == LoadRequests::Writes
-            && let Some(write) = self.next_of_kind(self.clients[client].server, false)
+            && let Some(write) = self.next_of_kind(client, false)
         {
             self.loaded_writes += 1;
             return Some(write);
@@ -409,10 +409,12 @@ impl WorkloadRun {
         Some((client, self.workload.next(client, &mut self.rng)))
     }
 
-    /// Returns the next read or write for a server with its client, unless the workload has too many other requests
-    /// first. Any free client may send it, because some only read.
-    fn next_of_kind(&mut self, server: NodeName, is_read: bool) -> Option<(usize, Json)> {
-        let free: Vec<_> = self.free_clients().filter(|client| self.clients[*client].server == server).collect();
+    /// Returns the next read or write with its client, unless the workload has too many other requests first. Some
+    /// clients only read, so another free client of the same server may have to replace the chosen one.
+    fn next_of_kind(&mut self, chosen: usize, is_read: bool) -> Option<(usize, Json)> {
+        let server = self.clients[chosen].server;
+        let mut free: Vec<_> = self.free_clients().filter(|client| self.clients[*client].server == server).collect();
+        free.sort_by_key(|&client| (client != chosen, self.may_be_stuck(client)));
         for client in free {
             for _ in 0..MAX_DISCARDED {
                 let request = self.workload.next(client, &mut self.rng);
@@ -448,7 +450,7 @@ impl WorkloadRun {
         let lacking = match lacks_read {
             // Random requests may all be of one kind, above all the few that a console takes during a probe.
             Some(is_read) if self.has_consoles() || self.has_sent_only(server, !is_read) => {
-                self.next_of_kind(server, is_read)
+                self.next_of_kind(client, is_read)
             }
             _ => None,
         };
@@ -463,11 +465,16 @@ impl WorkloadRun {
     /// Returns a free client of a server. An adapter at the server that is not stuck on a request is preferred.
     fn probing_client_of(&self, server: NodeName) -> Option<usize> {
         let next = self.free_client_of(server)?;
-        if !self.has_adapters || self.is_at_clients() || self.clients[next].is_answered {
+        if !self.may_be_stuck(next) {
             return Some(next);
         }
-        let is_unblocked = |client: &usize| self.clients[*client].server == server && self.clients[*client].is_answered;
+        let is_unblocked = |client: &usize| self.clients[*client].server == server && !self.may_be_stuck(*client);
         self.free_clients().find(is_unblocked).or(Some(next))
+    }
+
+    /// Returns whether a client has an adapter at its server, which has not responded to the last request.
+    fn may_be_stuck(&self, client: usize) -> bool {
+        self.has_adapters && !self.is_at_clients() && !self.clients[client].is_answered
     }
 
     /// Returns whether drivers or adapters on client nodes perform the requests.
