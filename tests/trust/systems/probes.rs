@@ -111,7 +111,8 @@ for number, line in enumerate(sys.stdin):
     time.sleep(0.1)
     request = json.loads(line)
     body = request["body"]
-    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"], "echo": body.get("echo"), "id": number}
+    result = {"echo": {"echo": body.get("echo")}, "generate": {"id": number}}.get(body["type"], {})
+    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]} | result
     print(json.dumps({"src": request["dest"], "dest": request["src"], "body": reply}), flush=True)
 "#;
 
