@@ -20,7 +20,9 @@ use splitbrain_commands::HELP_WIDTH;
 pub use crashes::CrashesArguments;
 pub use debug::DebugArguments;
 pub use explore::{ExploreArguments, ExploreCommand, MergeArguments};
-pub use grade::{GradeArguments, GradingTime, SandboxChoice};
+pub use grade::GradeArguments;
+#[cfg(target_os = "linux")]
+pub use grade::{GradingTime, SandboxChoice};
 pub use maelstrom::{LatencyDistribution, MaelstromArguments, MaelstromCommand, NemesisFault};
 pub use records::{CheckArguments, CompareArguments, HistoryArguments, HistoryChecker, ReplayArguments, ShowArguments};
 pub use run::{FormatArguments, RunArguments, ShownPackets};
