@@ -141,7 +141,7 @@ fn openldap_does_not_replicate_a_write_after_a_kill() {
 #[ignore = "slow"]
 fn an_ovsdb_server_relies_on_an_uncommitted_join() {
     assert_fails("ovsdb-join.txt", "Status: disconnected from the cluster");
-    assert_passes(&script("ovsdb-join.txt").replace("cut s1 s2,s3", "").replace("heal\n", ""));
+    assert_passes(&script("ovsdb-join.txt").replace("cut s1 s2,s3", ""));
 }
 
 #[needs(pg_ctlcluster, ptrace)]
