@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use splitbrain_container::{FileUse, PROJECT_FOLDER, UseKind};
 use splitbrain_core::base::NodeName;
 use splitbrain_core::finding::{Code, Finding};
+use splitbrain_core::wire::supervisor::NOT_STARTED;
 use splitbrain_files::is_cache_path;
 
 use crate::log_tail::last_lines;
@@ -56,7 +57,9 @@ impl Processes {
             let storage = storage.get();
             storage.first_unsupervised_start()?;
             let errors: &[&str] = if storage.mount().is_some() { &[READ_ONLY, FOREIGN_OWNER] } else { &[DENIED] };
-            let lines = last_lines(&self.directory_of(*node).join("log"), 0);
+            let mut lines = last_lines(&self.directory_of(*node).join("log"), 0);
+            // A file that is not executable gives the same error as a refused write.
+            lines.retain(|line| !line.starts_with(NOT_STARTED));
             let error = errors.iter().find(|error| lines.iter().any(|line| line.to_lowercase().contains(*error)))?;
             let node = self.hosts.services.name_of(*node);
             let message = format!(
