@@ -5,6 +5,7 @@
 //!
 //! Deliberately missing: changes behind the links, such as in a subdirectory. They fail if the host can refuse them.
 
+use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, symlink};
@@ -43,8 +44,10 @@ impl Mirror<'_> {
         fixed_modes::create_dir_all(&root.join(relative))?;
         let kind = if relative.as_os_str().is_empty() { self.kind } else { TreeKind::User };
         // What this user may not list stays hidden from the node.
-        for entry in fs::read_dir(self.original.join(relative)).into_iter().flatten().flatten() {
-            let name = relative.join(entry.file_name());
+        let listing = fs::read_dir(self.original.join(relative)).into_iter().flatten().flatten();
+        // A directory that changes meanwhile, such as /tmp, may list a name twice.
+        let entries: BTreeMap<_, _> = listing.map(|entry| (relative.join(entry.file_name()), entry)).collect();
+        for (name, entry) in entries {
             let Ok(file) = entry.metadata() else { continue };
             if kind.hides(&name, file.file_type()) || self.leads_to_inner(&name) {
                 continue;
