@@ -286,7 +286,8 @@ fn accept_is_not_suggested_if_it_would_lose_wildcards() {
 fn a_script_that_has_passed_leaves_no_file_to_later_ones() {
     let folder =
         Project::accepted(&[("a.txt", "joinServer 0\njoinClient 1 0\nput 1 a unusual\nget 1 a\nsnapshot end\n")]);
-    folder.write("look.sh", "echo \"$(grep -rl unusual \"$1\" | wc -l) files are left\" >&2\nexit 1\n");
+    // The pattern must not match itself, because the node may get a copy of this file.
+    folder.write("look.sh", "echo \"$(grep -rl 'unusua[l]' \"$1\" | wc -l) files are left\" >&2\nexit 1\n");
     let temporary = quoted(folder.temporary());
     folder.write("scripts/b.txt", format!("run \"sh look.sh {temporary}\" share=\"{temporary}\"\njoinServer 0\n"));
     let output = folder.test(&["-j", "1"]).out;

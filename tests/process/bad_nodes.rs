@@ -577,7 +577,8 @@ fn child_holding_stdout_open_is_reported() {
     let folder = Project::new();
     let file = folder.join("begun").display().to_string();
     for node in ["leaves_a_child", "leaves_a_daemon"] {
-        let output = Case { node, arguments: &[&file], script: "joinServer 0\n", ..Case::default() }.output();
+        let shared = Some(folder.path());
+        let output = Case { node, arguments: &[&file], shared, script: "joinServer 0\n", ..Case::default() }.output();
         assert_eq!(output.status.code(), Some(0), "{}", golden(&output));
     }
 }

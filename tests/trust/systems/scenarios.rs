@@ -19,9 +19,8 @@ fn project_with_suite(promise: &str) -> Project {
 /// Describes the store of `naive/` with these switches in `my-store.txt`.
 fn describe_naive_store(project: &Project, promise: &str, switches: &str) {
     let server = quoted(Path::new(ROOT).join("tests/trust/naive/server.py"));
-    let run = format!("run \"python3 -BS {server} {promise} records digest inspect {switches}\" agreement {promise}\n");
+    let run = format!("run \"python3 -BS {server} {promise} . digest inspect {switches}\" agreement {promise}\n");
     project.write("my-store.txt", run);
-    project.write("records/.keep", "");
 }
 
 #[test]
@@ -139,7 +138,7 @@ fn only_a_scenario_is_skipped_for_a_missing_part() {
 fn a_suite_can_be_graded() {
     let project = project_with_suite("eventual");
     project.shell("cd scripts/eventual && rm -r safety progress stronger");
-    project.write("ada/records/.keep", "");
+    project.write("ada/.keep", "");
     for (switch, points) in [("", "4 of 4 runs passed"), ("no-persistence", "1 of 4 runs passed")] {
         describe_naive_store(&project, "eventual", switch);
         let options = "--box off --scripts scripts/eventual --system my-store.txt";
