@@ -36,7 +36,7 @@ pub fn copy_tree(
     copy: &Path,
     mut choose: impl FnMut(&Path, &Metadata) -> io::Result<EntryChoice>,
 ) -> io::Result<Vec<PathBuf>> {
-    let created = copy_entries(WalkDir::new(original).follow_root_links(false), copy, &mut choose)?;
+    let created = copy_entries(original, WalkDir::new(original).follow_root_links(false), copy, &mut choose)?;
     copy.symlink_metadata()?;
     Ok(created)
 }
@@ -52,7 +52,7 @@ pub fn copy_contents(
 ) -> io::Result<Vec<PathBuf>> {
     // The walk would take a missing directory for one that was removed meanwhile.
     original.metadata()?;
-    copy_entries(WalkDir::new(original).min_depth(1), copy, &mut choose)
+    copy_entries(original, WalkDir::new(original).min_depth(1), copy, &mut choose)
 }
 
 /// Chooses to keep links and modes as they are, and to skip what [cannot be copied](can_be_copied).
@@ -75,13 +75,14 @@ pub fn can_be_copied(path: &Path, file: &Metadata) -> bool {
 
 type Chooser<'a> = &'a mut dyn FnMut(&Path, &Metadata) -> io::Result<EntryChoice>;
 
-fn copy_entries(walk: WalkDir, copy: &Path, choose: Chooser<'_>) -> io::Result<Vec<PathBuf>> {
+fn copy_entries(original: &Path, walk: WalkDir, copy: &Path, choose: Chooser<'_>) -> io::Result<Vec<PathBuf>> {
     let mut tree = TreeCopy { root: copy, choose, created: Vec::new(), directories: Vec::new() };
     let mut entries = walk.sort_by_file_name().into_iter();
     while let Some(entry) = entries.next() {
         let Some(entry) = unless_removed(entry.map_err(io::Error::from))? else { continue };
+        let relative = entry.path().strip_prefix(original).expect("a walk stays below its root");
         // Joining an empty path would append a slash, which the name of a file must not have.
-        let to = if entry.depth() == 0 { copy.to_owned() } else { copy.join(entry.relative_path()) };
+        let to = if entry.depth() == 0 { copy.to_owned() } else { copy.join(relative) };
         let has_created_directory = tree.add(entry.path(), to)?;
         if entry.file_type().is_dir() && !has_created_directory {
             entries.skip_current_dir();

@@ -60,7 +60,7 @@ impl FileList {
         let walk = WalkDir::new(folder).min_depth(1).sort_by_file_name().into_iter();
         for entry in walk.filter_entry(|entry| !hidden.iter().any(|path| path == entry.path())) {
             let entry = entry.map_err(|error| walk_error(folder, error))?;
-            let path = entry.relative_path();
+            let path = entry.path().strip_prefix(folder).expect("a walk stays below its root");
             let metadata = fs::symlink_metadata(entry.path()).map_err(unreadable(path))?;
             if metadata.is_file() {
                 // A copy would fail later, when the cause could be at either end.
