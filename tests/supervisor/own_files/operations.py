@@ -9,6 +9,7 @@ import mmap
 import os
 import random
 import stat
+import string
 import sys
 
 NAMES = ["a", "b", "c", "d"]
@@ -161,4 +162,6 @@ else:
         try:
             print(number, name, OPERATIONS[name]())
         except OSError as error:
-            print(number, name, errno.errorcode[error.errno], error.filename and str(error.filename).replace(tree, "TREE"))
+            # The number of a descriptor depends on those that the process has inherited.
+            path = error.filename and str(error.filename).replace(tree, "TREE").rstrip(string.digits)
+            print(number, name, errno.errorcode[error.errno], path)
