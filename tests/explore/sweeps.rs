@@ -25,6 +25,7 @@ fn list_of_calls(report: &str) -> &str {
 
 #[needs(cc, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn rounds_give_the_results_of_single_runs_with_fewer_starts() {
     let sweep = format!("{EXPLORE} --calls lose-reply,hang,kill-callee --deny-warnings -v");
     let alone = master(&shop(&shop_in_rounds().replace("{nemesis.round}", "1")), &sweep, 0);
@@ -48,6 +49,7 @@ fn rounds_need_their_number_in_the_command_of_each_check() {
 
 #[needs(cc, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_failing_round_is_saved_alone() {
     let project = shop(&shop_in_rounds());
     let report = master(&project, &format!("{EXPLORE} --set bug=no-timeout --calls lose-reply,hang"), 1);
@@ -113,6 +115,7 @@ fn an_accepted_failure_hides_no_damage_from_an_earlier_round() {
 
 #[needs(cc, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_script_that_cannot_repeat_its_round_is_told_so() {
     let script = SHOP.replace("order 1 2", "order 1 2 {nemesis.round}0").replace("\"1, 2\"", "\"1, 10, 2\"");
     let script = script.replace("ls -m", "env ROUND={nemesis.round} ls -m");

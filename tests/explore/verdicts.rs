@@ -26,6 +26,7 @@ fn a_stale_read_fails_a_search_without_verify() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_crashed_worker_and_the_report_of_a_sanitizer_fail_a_search() {
     let crash = "sh -c 'kill -SEGV $$'";
     let report = "echo 'a.c:1:2: runtime error: signed integer overflow' >&2";

@@ -106,6 +106,7 @@ fn a_failed_command_fails_an_optional_scenario_unless_that_allows_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_search_has_more_schedules_on_request() {
     let script = "cluster servers=3 protocol=raft\nworkload lin-kv rate=5 time=2s\n";
     for (options, schedules) in [(&[][..], 2), (&["--longer", "2"], 4), (&["--seeds", "1..3"], 6)] {

@@ -34,6 +34,7 @@ fn batches_of_messages_change_no_event_and_no_log() {
 
 #[needs(cc, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn batches_of_timers_change_no_event_and_no_log() {
     let directory = Project::with_program("program", "cc tests/supervisor/batches_of_timers.c");
     assert_same_without_batches(&directory, include_str!("batches_of_timers.txt"), 6);

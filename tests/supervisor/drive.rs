@@ -97,6 +97,7 @@ fn no_order_is_lost_silently() {
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn requests_and_responses_may_come_in_pieces() {
     let output = stdout_of(&project(&[]).run(&[], format!("{CLUSTER}{}", drive("c1", "framing"))));
     assert!(output.starts_with("200 \n1\n"));

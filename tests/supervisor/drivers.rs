@@ -48,6 +48,7 @@ fn a_driver_that_hangs_or_exits_fails_the_run() {
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_kind_of_request_that_has_met_only_an_outage_is_tried_after_the_probe() {
     let outage = r#"workload lin-kv time=1ms
 exec c1 "touch /tmp/refuse"

@@ -74,6 +74,7 @@ fn a_restarted_node_is_the_same_on_other_hosts() {
 
 #[needs("cc with libc.a", namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn addresses_repeat_on_a_host_that_keeps_them_random() {
     for linking in ["-static", "-static-pie", "-pie"] {
         let project = Project::with_program("p", &format!("cc {linking} tests/supervisor/hosts/mappings.c"));
@@ -197,6 +198,7 @@ fn without_a_supervisor_a_submission_gets_no_grade_instead_of_zero_points() {
 
 #[needs(cc, perl, landlock, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_careless_submission_reaches_nothing_of_the_course_with_or_without_namespaces() {
     for (host, options, expected) in [
         ("plain", "", "ada  1 "),

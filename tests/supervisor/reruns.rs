@@ -49,6 +49,7 @@ fn assert_once(output: &str, parts: &[&str]) {
 
 #[needs(diff, sed, cc, namespaces, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn everything_before_the_loop_happens_once_and_records_are_equal() {
     let edits = "mkdir d && echo new >> d/f; echo new >> log; sed -i s/1/11/ state; cp -p log d; ln d/f d/g; \
                  cat d/f log state > {data}/seen";

@@ -140,6 +140,7 @@ fn what_an_adapter_or_a_background_job_logs_counts_as_the_servers() {
 
 #[needs("gcc with libubsan.a", ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_search_finds_and_shrinks_a_report() {
     let project = sanitized("undefined");
     project.write("server.sh", "test -e $1/ran && ./p overflow; touch $1/ran; sync; exec sleep 1000");

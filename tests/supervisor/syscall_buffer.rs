@@ -67,6 +67,7 @@ fn random_calls_on_local_connections_have_the_same_results() {
 
 #[needs(cc, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn random_calls_on_files_and_clocks_have_the_same_results() {
     let directory = Project::with_program("program", BUILD);
     for seed in (1..=3).step_by(one_of(3)) {

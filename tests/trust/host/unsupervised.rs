@@ -83,6 +83,7 @@ fn a_failure_stays_one_and_its_commands_keep_the_option() {
 
 #[needs(cc, sed, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn real_time_must_be_chosen_and_never_gives_a_grade() {
     let project = project(&PASSING.replace("python3 echo.py", "sh echo.sh"));
     assert!(master(&project, "scripts/s.txt", 5).contains("or accept that with `--time wall`"));

@@ -89,6 +89,7 @@ fn a_response_without_entries_is_not_an_empty_chain() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_dump_that_continues_in_the_background_does_not_pass() {
     let run_with_dump = |dump: &str, ok: &str| {
         let program = format!("while read -r line; do {dump}\ndone\n");

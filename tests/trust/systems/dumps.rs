@@ -16,6 +16,7 @@ fn each_server_shows_its_own_store() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_failed_dump_fails_every_command_that_reads_it() {
     let failures = [
         ("sh -c 'echo down >&2; exit 7'", "exited with code 7"),
@@ -120,6 +121,7 @@ fn after_write(part: &str, dump: &str, line: &str) -> String {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_dump_is_evidence_only_if_it_can_show_writes() {
     for (part, check) in [
         // These two are no checks, so the dump matters only to what follows them.

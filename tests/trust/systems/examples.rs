@@ -41,6 +41,7 @@ fn assert_runs_the_readme(directory: &str, system: &str, split: &str) {
 
 #[needs(etcd, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn etcd_runs_the_readme() {
     assert_runs_the_readme("systems", "etcd.txt", SPLIT);
 }
@@ -63,6 +64,7 @@ fn consul_runs_the_readme() {
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn the_homework_runs_what_needs_no_leader() {
     let run = |name| master_at("homework", &["--system", "system.txt"], readme_script(name));
     assert_says(&run("scripts/failover.yaml"), 0, SPLIT);

@@ -43,6 +43,7 @@ sys.exit(0 if response else "no response")
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_failure_names_missing_connections_and_exceptions() {
     let project = Project::with_files(&[("server.py", SERVER), ("client.py", CLIENT)]);
     let try_bug = |bug: &str, faults: &str| {

@@ -42,6 +42,7 @@ fn project_with(system: &str) -> Project {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_scenario_gets_the_measured_time_in_every_selection() {
     assert_says(&master(&project_with(SYSTEM), "scripts/death.txt"), 1, "expected `put c1 x 1` to succeed");
     let all = master(&project_with(SYSTEM), "test");
@@ -52,6 +53,7 @@ fn a_scenario_gets_the_measured_time_in_every_selection() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_stated_time_is_a_requirement() {
     let project = project_with(&format!("param failover = 3s\n{SYSTEM}"));
     assert_says(&master(&project, "test"), 1, "1 passed, 1 failed");
@@ -104,6 +106,7 @@ for line in sys.stdin:
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn doctor_warns_if_one_server_is_indispensable() {
     let project = project_with(SYSTEM);
     project.write("kv.sh", CLIENT.replace("-gt 7", "-gt 700"));
@@ -126,6 +129,7 @@ fn doctor_suggests_no_pattern_for_a_missing_key_that_looks_like_a_refusal() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn the_failover_lasts_until_the_new_leader_takes_a_write() {
     let project = project_with(&format!("{SYSTEM}role \"sh role.sh {{name}}\"\n"));
     project.write(

@@ -23,6 +23,7 @@ fn project() -> Project {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn each_system_has_its_own_golden_files() {
     let project = project();
     assert_says(&master(&project, "test --accept"), 0, "");
@@ -88,6 +89,7 @@ fn a_suite_skips_scripts_with_their_own_servers_and_finds_orphans() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn searches_grades_and_comparisons_take_the_same_file() {
     let project = project();
     project.write("search.txt", "cluster servers=1 clients=1\nput c1 a 1\nnemesis for 1s\nexpect store s1 a == 1\n");

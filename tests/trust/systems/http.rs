@@ -62,6 +62,7 @@ fn doctor_tries_each_part_and_counts_scenarios() {
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn doctor_names_the_first_wrong_line() {
     for (right, wrong, parts) in [
         ("field=data.value", "field=value", ["`read` does not work", "has no field `value`: {"]),

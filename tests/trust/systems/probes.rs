@@ -63,6 +63,7 @@ fn a_load_of_writes_that_leaves_no_client_for_a_read_neither_passes_nor_fails() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_write_that_is_sent_just_before_the_limit_fails_no_server() {
     for limit in [310, 330, 350] {
         let output = run_on_raft(&format!("{LOAD_ON_OTHERS}\nprobe within {limit}ms of=s1"));

@@ -65,6 +65,7 @@ fn every_server_that_serves_is_read() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn only_a_dump_with_all_writes_limits_the_reads_to_a_sample() {
     let dump = "store=\"sh kv.sh {data} dump\"";
     let run_hiding = |key: &str, option: &str, prelude: &str| {

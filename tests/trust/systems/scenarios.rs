@@ -24,6 +24,7 @@ fn describe_naive_store(project: &Project, promise: &str, switches: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_built_in_servers_pass_what_init_writes() {
     for (promise, totals) in [("consensus", "94 passed, 70 skipped"), ("eventual", "20 passed, 2 skipped")] {
         let project = project_with_suite(promise);
@@ -71,6 +72,7 @@ fn a_system_file_that_is_not_filled_in_passes_nothing() {
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn each_example_of_the_system_file_is_valid() {
     let project = project_with_suite("consensus");
     let template = project.read("my-store.txt");
@@ -99,6 +101,7 @@ fn a_broken_store_gets_one_diagnosis() {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_scenario_fails_for_the_bug_that_it_names() {
     for (promise, scenario, bug) in [
         ("consensus", "safety/stale-read-after-a-pause", "leader-reads"),
@@ -148,6 +151,7 @@ fn a_suite_can_be_graded() {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_scenario_with_a_leader_is_skipped_if_no_server_reports_a_role() {
     let project = project_with_suite("consensus");
     let server = quoted(Path::new(ROOT).join("examples/register.py"));

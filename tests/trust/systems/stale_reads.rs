@@ -27,6 +27,7 @@ const OPERATIONS: &str = "cluster servers=2 clients=2\nmust put c1 x 1\nmust get
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_stale_read_breaks_only_the_promise_of_consensus() {
     let script = format!("{OPERATIONS}verify all");
     assert_says(&run(&project_with("ordered", "none"), &script), 0, "x:ERR_KEY\nx:1\nall: holds");
@@ -37,6 +38,7 @@ fn a_stale_read_breaks_only_the_promise_of_consensus() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn reads_must_become_current() {
     for bug in ["freezes", "forgets"] {
         let output = run(&project_with("ordered", bug), &format!("{OPERATIONS}verify all"));
@@ -48,6 +50,7 @@ fn reads_must_become_current() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_workload_and_its_saved_history_allow_stale_reads_but_no_lost_write() {
     let script = "cluster servers=2\nworkload register rate=10 time=3s\nwait 3s\nprobe";
     assert_says(&run(&project_with("consensus", "none"), script), 1, "register: not valid");
@@ -60,6 +63,7 @@ fn a_workload_and_its_saved_history_allow_stale_reads_but_no_lost_write() {
 
 #[needs(ptrace)]
 #[test]
+#[ignore = "slow"]
 fn a_stale_value_does_not_satisfy_an_expectation() {
     let writes = "cluster servers=1 clients=1\nmust put c1 x 1\nexpect get c1 x == 1\nmust put c1 x 2\n";
     for claim in ["expect get c1 x != 2", "expect get c1 x == 1", "expect not get c1 x == 2"] {

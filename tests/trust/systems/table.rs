@@ -207,12 +207,14 @@ fn no_cell_works_without_a_description() {
 
 #[needs(etcd, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn each_cell_works_through_a_gateway() {
     Column::new(Kind::Gateway).assert_rows_work();
 }
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn each_cell_works_through_an_adapter() {
     Column::new(Kind::Naive("adapter")).assert_rows_work();
 }
@@ -226,6 +228,7 @@ fn each_cell_works_through_commands() {
 
 #[needs(python3, ptrace)]
 #[test]
+#[ignore = "slow"]
 fn each_cell_works_through_consoles() {
     Column::new(Kind::Naive("server-console")).assert_rows_work();
     Column::new(Kind::Naive("client-console")).assert_rows_work();

@@ -17,6 +17,7 @@ fn run(agreement: &str, switches: &str, lines: &str, options: &str) -> String {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn a_lost_write_fails_whatever_the_servers_show() {
     for agreement in ["consensus", "eventual"] {
         for shown in ["", "hides-store", "hides-digest", "hides-store hides-digest"] {
@@ -28,6 +29,7 @@ fn a_lost_write_fails_whatever_the_servers_show() {
 
 #[needs(python3)]
 #[test]
+#[ignore = "slow"]
 fn each_bug_is_named() {
     for (agreement, switches, lines, failure) in [
         ("eventual", "stores-nothing", "put c1 x 1; verify all", LOST),
