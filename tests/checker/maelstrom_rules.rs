@@ -20,7 +20,7 @@ fn assert_verdicts(workload: &str, cases: &[Case]) {
     }
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn messages_have_the_form_that_maelstrom_requires() {
     assert_verdicts(
@@ -36,14 +36,14 @@ fn messages_have_the_form_that_maelstrom_requires() {
     );
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn every_request_is_echoed() {
     let unserved = "got an error or no response from a running server";
     assert_verdicts("echo", &[("changes", 1, "but echoed"), ("error", 1, unserved), ("drops", 1, unserved)]);
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_dead_or_paused_server_owes_no_echo() {
     let start = "run \"python3 -S tests/maelstrom/rules.py echo\"\nnodes 1\nworkload echo rate=500 time=8s clients=3\n";
@@ -53,7 +53,7 @@ fn a_dead_or_paused_server_owes_no_echo() {
     }
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn no_fault_excuses_a_kind_of_request_that_never_succeeds() {
     let start = "run \"python3 -S tests/maelstrom/rules.py lin-kv slow\"\nnodes 1\n";
@@ -64,7 +64,7 @@ fn no_fault_excuses_a_kind_of_request_that_never_succeeds() {
     }
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn ids_are_compared_by_their_values() {
@@ -73,7 +73,7 @@ fn ids_are_compared_by_their_values() {
     assert_verdicts("unique-ids", &cases);
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn sets_and_counters_keep_what_was_added() {
@@ -85,7 +85,7 @@ fn sets_and_counters_keep_what_was_added() {
     assert_verdicts("pn-counter", &counter);
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn registers_are_linearizable_and_respond_within_a_second() {
@@ -100,7 +100,7 @@ fn registers_are_linearizable_and_respond_within_a_second() {
     );
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn transactions_are_isolated() {
@@ -114,7 +114,7 @@ fn transactions_are_isolated() {
     assert_verdicts("txn-list-append", &[&both[..], &[("reverses", 1, "not valid")]].concat());
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 #[ignore = "slow"]
 fn logs_keep_their_messages_in_order() {

@@ -51,7 +51,7 @@ fn assert_unchanged(start: &str, server: &str, fields: &str) {
     assert!(!report.contains('\u{ffff}') && !history.contains('\u{ffff}'), "{report}");
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn json_passes_through_messages_and_services() {
     for service in ["lin-kv", "seq-kv"] {

@@ -126,7 +126,7 @@ fn unresponsive_server_is_detected() {
 }
 
 /// Maelstrom takes what a read finds for a set.
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn elements_that_a_read_repeats_are_a_warning() {
     let script =
@@ -375,7 +375,7 @@ fn java_library_uses_virtual_time() {
 }
 
 /// Each run has the next seed, until one fails.
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_test_may_be_run_several_times() {
     let test = |bug: &str, count: &str| {

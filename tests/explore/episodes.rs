@@ -164,6 +164,7 @@ fn a_server_may_hang_after_a_full_disk_only_if_the_user_allows_it() {
     explore(&project, &format!("--faults disks --seeds {} --restart-after-full-disk", found["seed"]), &script, 0);
 }
 
+#[needs(ptrace)]
 #[test]
 fn options_that_cannot_work_are_refused() {
     for (options, script) in [

@@ -146,7 +146,7 @@ fn programs_of_javascript_await_the_thread_pool_and_the_clock() {
 }
 
 /// This includes a program's own random generators, and the names of its temporary files.
-#[needs(python3, node)]
+#[needs(python3, node, ptrace)]
 #[test]
 fn randomness_and_time_are_deterministic() {
     let cases = [("python3", "chance.py", "\"number\":"), ("node", "chance.js", "\"now\":[\"1/1/00, ")];

@@ -35,7 +35,7 @@ fn a_replay_shares_what_the_run_did() {
     assert_eq!(project.read("shared/names"), "s1\ns1\n");
 }
 
-#[needs(cc, find, grep, sed)]
+#[needs(cc, find, grep, sed, landlock)]
 #[test]
 fn it_changes_the_attributes_only_of_its_own_files() {
     for host in HOSTS {

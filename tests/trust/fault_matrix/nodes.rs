@@ -159,6 +159,7 @@ fn faults_apply_or_are_rejected_for_servers_in_memory() {
     Kind::Machine.assert_takes_or_refuses_every_fault("", &["--in-process"], &staggered(CASES, 3, 1));
 }
 
+#[needs(linux)]
 #[test]
 fn faults_apply_or_are_rejected_for_servers_with_the_node_protocol() {
     Kind::Machine.assert_takes_or_refuses_every_fault(NODE_PROTOCOL, &[], &staggered(CASES, 3, 2));

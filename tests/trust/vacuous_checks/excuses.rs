@@ -48,7 +48,7 @@ fn only_a_large_and_active_fault_makes_a_dead_cluster_undecided() {
     }
 }
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn a_server_that_stops_responding_to_a_workload_is_a_failure_or_a_gap() {
     let run =

@@ -63,6 +63,7 @@ fn assert_wipes_socket_program(time: &str) {
     assert!(found == ["*", "kept", "*", "*"] && !output.contains("had no effect"), "{output}");
 }
 
+#[needs(linux)]
 #[test]
 fn nodes_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
     let own = format!("run \"{}\"\n", quoted(env!("CARGO_BIN_EXE_server")));

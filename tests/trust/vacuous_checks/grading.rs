@@ -10,7 +10,7 @@ const WORKLOAD: &str = "nodes 1\nworkload lin-kv rate=10 time=1s\n";
 const PROXY: &str = "run \"python3 idle.py lin-kv\"\n";
 const GRADE: &str = "grade --box off --scripts hw --out out eve";
 
-#[needs(python3)]
+#[needs(python3, ptrace)]
 #[test]
 fn only_the_services_that_a_script_allows_can_be_used() {
     const FORBIDDEN: &str = "n0 sent a message to the service lin-kv, which the script does not allow";
