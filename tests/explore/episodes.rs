@@ -164,16 +164,20 @@ fn a_server_may_hang_after_a_full_disk_only_if_the_user_allows_it() {
     explore(&project, &format!("--faults disks --seeds {} --restart-after-full-disk", found["seed"]), &script, 0);
 }
 
+#[test]
+fn options_that_cannot_work_for_a_built_in_store_are_refused() {
+    assert_refused("--faults disks", "cluster servers=3\nnemesis for 1s\nverify all");
+    assert_refused("--recovery-limit 1s", "cluster servers=3\nnemesis for 1s\nverify all");
+    assert_refused("--recovery-limit 1s", "cluster servers=3 protocol=raft\nworkload lin-kv");
+}
+
 #[needs(ptrace)]
 #[test]
-fn options_that_cannot_work_are_refused() {
-    for (options, script) in [
-        ("--faults disks", "cluster servers=3\nnemesis for 1s\nverify all"),
-        ("--recovery-limit 1s", "cluster servers=3\nnemesis for 1s\nverify all"),
-        ("--recovery-limit 1s", "cluster servers=3 protocol=raft\nworkload lin-kv"),
-        ("--restart-after-full-disk", &store("sound", 1, WORKLOAD)),
-        ("--majority-serves", &store("sound", 2, WORKLOAD)),
-    ] {
-        master(&Project::new(), &format!("explore --seeds 1 {options} --script"), script, 2);
-    }
+fn options_that_cannot_work_for_a_program_are_refused() {
+    assert_refused("--restart-after-full-disk", &store("sound", 1, WORKLOAD));
+    assert_refused("--majority-serves", &store("sound", 2, WORKLOAD));
+}
+
+fn assert_refused(options: &str, script: &str) {
+    master(&Project::new(), &format!("explore --seeds 1 {options} --script"), script, 2);
 }

@@ -8,8 +8,8 @@ import fcntl
 import mmap
 import os
 import random
+import re
 import stat
-import string
 import sys
 
 NAMES = ["a", "b", "c", "d"]
@@ -163,5 +163,5 @@ else:
             print(number, name, OPERATIONS[name]())
         except OSError as error:
             # The number of a descriptor depends on those that the process has inherited.
-            path = error.filename and str(error.filename).replace(tree, "TREE").rstrip(string.digits)
+            path = error.filename and re.sub(r"/fd/\d+", "/fd/N", str(error.filename).replace(tree, "TREE"))
             print(number, name, errno.errorcode[error.errno], path)

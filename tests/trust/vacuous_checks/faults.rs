@@ -63,16 +63,23 @@ fn assert_wipes_socket_program(time: &str) {
     assert!(found == ["*", "kept", "*", "*"] && !output.contains("had no effect"), "{output}");
 }
 
+#[test]
+fn built_in_stores_take_every_fault_in_both_kinds_of_time() {
+    assert_takes_every_fault("", ["wall", "virtual"]);
+}
+
 #[needs(linux)]
 #[test]
-fn nodes_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
-    let own = format!("run \"{}\"\n", quoted(env!("CARGO_BIN_EXE_server")));
+fn programs_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
+    assert_takes_every_fault(&format!("run \"{}\"\n", quoted(env!("CARGO_BIN_EXE_server"))), ["virtual", "wall"]);
+}
+
+fn assert_takes_every_fault(program: &str, times: [&str; 2]) {
     let faults = "put c1 a 1\ndisk s1 slow 1ms\ndisk s1 lie\ndisk s1 torn\nclock s1 jump +1s\nclock s1 rate 2\nput c1 b 1\n\
                   crash s1\ndisk s1 heal\ndisk s1 flip 0\ndisk s1 wipe\nrestart s1\njoinClient c1 s1\n\
                   crash s1 when sends write_ok to *\nasync a = put c1 c 1\nexpect not alive s1 within 60s\n\
                   crash s1 after 0 outputs\nrestart s1\nexpect not alive s1\ndisk s1 wipe\ndisk s1 full\n! restart s1\n";
-    let cases = [("", "wall"), ("", "virtual"), (&own, "virtual"), (&own, "wall")];
-    for (program, time) in cases.into_iter().step_by(one_of(2)) {
+    for time in times.into_iter().step_by(one_of(2)) {
         let output = run(&format!("{program}cluster servers=1 clients=1\n{faults}"), time);
         assert!(output.starts_with("exit code: 0\n") && !output.contains("had no effect"), "{program}{time}: {output}");
     }
