@@ -35,7 +35,7 @@ fn a_replay_shares_what_the_run_did() {
     assert_eq!(project.read("shared/names"), "s1\ns1\n");
 }
 
-#[needs(cc, find, grep, sed, landlock)]
+#[needs(cc, find, grep, sed)]
 #[test]
 fn it_changes_the_attributes_only_of_its_own_files() {
     for host in HOSTS {
@@ -49,6 +49,47 @@ fn it_changes_the_attributes_only_of_its_own_files() {
         assert!(output.starts_with("exit code: 0\n"), "{host:?}: {output}");
         assert_eq!(describe(), before, "{host:?}");
     }
+}
+
+/// Runs two servers that execute `lines`, in the directory of `project` on a host that cannot refuse their writes.
+fn run_unprotected(host: &str, project: &Project, shared: &str, lines: &str) -> String {
+    let script = format!("run \"sh node.sh '{lines}'\" share=\"{shared}\"\ncluster servers=2\nexpect alive all\n");
+    golden(&Run::begin(master(Some(host), project, &Project::new()).args(["--out", "out", "--force"]), script).end())
+}
+
+#[needs(cc, find, grep, sed, ptrace)]
+#[test]
+fn without_landlock_it_has_a_copy_of_the_project() {
+    for host in ["docker,no-landlock", "posix,no-landlock"] {
+        let project = project();
+        project.shell("mkdir sub/deep; head -c 2000000 /dev/zero > sub/deep/large; ln -s \"$(pwd -P)/sub\" link");
+        let describe = || project.shell("find sub -printf '%p %m %s %T@\\n'; cat sub/kept");
+        let before = describe();
+        let lines = "mkdir sub/deep/new; test -s sub/deep/large; : > sub/deep/large; grep -q old sub/kept; \
+                     echo new > link/kept; grep -q new sub/kept; chmod 700 sub; rm -r sub/deep";
+        let output = run_unprotected(host, &project, "shared", lines);
+        assert!(output.starts_with("exit code: 0\n"), "{host}: {output}");
+        assert_eq!(describe(), before, "{host}");
+        assert_eq!(project.read("shared/names"), "s1\ns2\n", "{host}");
+    }
+}
+
+#[needs(cc, grep, sed, ptrace)]
+#[test]
+fn a_project_that_is_too_large_to_copy_is_refused_until_its_bulk_is_shared() {
+    let project = project();
+    project.shell(
+        "mkdir target env; touch env/pyvenv.cfg; truncate -s 1G target/large env/large sub/program; chmod +x sub/program",
+    );
+    let run =
+        |shared| run_unprotected("docker,no-landlock", &project, shared, "test -s env/large; test -x sub/program");
+    let output = run("shared");
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
+    project.shell("mkdir sub/inputs; truncate -s 1G sub/inputs/large");
+    let output = run("shared");
+    assert!(output.starts_with("exit code: 4\n") && output.contains("add `share=PATH`"), "{output}");
+    let output = run("shared sub/inputs");
+    assert!(output.starts_with("exit code: 0\n"), "{output}");
 }
 
 #[needs(find, grep, sed, namespaces)]

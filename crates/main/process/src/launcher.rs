@@ -13,8 +13,9 @@ use std::rc::Rc;
 use nix::unistd::Pid;
 use splitbrain_container::{
     DiskConfig, FileProtection, GuardConfig, Guarded, NO_PATCHING, NetworkConfig, NodeNamespaces, NodeUser, OwnFiles,
-    RawPath, SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig, SyscallLogConfig,
-    WipeMonitorConfig, encode_config, node_command, receive_descriptors, send_configs, send_descriptors,
+    ProjectCopies, RawPath, SMALL_ALLOCATOR, STRESS_INTERVAL, SUPERVISOR_COMMAND, StackFiles, SupervisorConfig,
+    SyscallLogConfig, WipeMonitorConfig, encode_config, node_command, receive_descriptors, send_configs,
+    send_descriptors,
 };
 use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::placeholders::fill_in_with_sums;
@@ -372,13 +373,19 @@ impl Launcher {
         if !self.context.lacks(HostFeature::Mounts) {
             return Ok(Some(FileProtection::Mounts(storage.holding(files)?)));
         }
+        let writable = writable_without_mounts(files);
         if files.trees.iter().any(|tree| tree.path == files.project) {
-            command.current_dir(storage.mirror_project(files)?);
+            let copies = if self.context.lacks(HostFeature::Landlock) {
+                ProjectCopies::AllExcept(&writable)
+            } else {
+                ProjectCopies::SmallFiles
+            };
+            command.current_dir(storage.mirror_project(files, copies)?);
         }
         let tmp = storage.directory()?.join(OwnFiles::TMP);
         fixed_modes::create_dir_all(&tmp)?;
         command.env("TMPDIR", tmp);
-        Ok(Some(FileProtection::WritesOnlyBelow(writable_without_mounts(files))))
+        Ok(Some(FileProtection::WritesOnlyBelow(writable)))
     }
 
     fn start_built_in(&self) -> Result<NodePipes, SystemError> {

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::time::SystemTime;
 
 use rustix::process::geteuid;
-use splitbrain_container::{EmulatedMounts, Mirror, NodeNamespaces, OwnFiles, TreeKind};
+use splitbrain_container::{EmulatedMounts, Mirror, NodeNamespaces, OwnFiles, ProjectCopies, TreeKind};
 use splitbrain_files::TreeState;
 use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -107,7 +107,7 @@ impl NodeStorage {
     }
 
     /// Returns a working directory that looks like the project, for a program with neither a supervisor nor mounts.
-    pub fn mirror_project(&self, files: &OwnFiles) -> io::Result<PathBuf> {
+    pub fn mirror_project(&self, files: &OwnFiles, copies: ProjectCopies<'_>) -> io::Result<PathBuf> {
         let root = self.directory()?.join(MIRROR);
         let project = files.project.strip_prefix("/").expect("the path is absolute");
         let directory = root.join(project);
@@ -115,7 +115,8 @@ impl NodeStorage {
             return Ok(directory);
         }
         // The ancestors are mirrored too, so that paths with `..` work.
-        Mirror { original: Path::new("/"), kind: TreeKind::User, inner: &[], project: Some(project) }.create(&root)?;
+        Mirror { original: Path::new("/"), kind: TreeKind::User, inner: &[], project: Some(project), copies }
+            .create(&root)?;
         for shared in files.shared.iter().filter(|shared| shared.parent() == Some(&files.project)) {
             let entry = directory.join(shared.file_name().unwrap_or_default());
             fs::remove_file(&entry)?;

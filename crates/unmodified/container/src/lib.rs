@@ -8,8 +8,8 @@
 //!   `stack_files.rs` carries stacks back to the master.
 //! - `program_variables.rs` keeps the variables of `env=` from acting on helper processes.
 //! - `linux` has the namespaces and the sandbox. `node_namespaces.rs` and `private_folders.rs` describe those of a node.
-//! - `own_files.rs` says which files a node has for itself. `marked_links.rs` and `mirror.rs` stand in for the host's
-//!   files there, and `file_uses.rs` tells the master what a node has done with them.
+//! - `own_files.rs` says which files a node has for itself. `marked_links.rs`, `mirror.rs` and `project_copy.rs`
+//!   stand in for the host's files there, and `file_uses.rs` tells the master what a node has done with them.
 //! - `wipe_findings.rs` tells the master when a node without a supervisor could have kept its data through a wipe.
 //! - Where the host refuses namespaces, `emulated_mounts.rs` lets the supervisor stand in for them.
 //! - `node_user.rs` runs a program as the same user on every host.
@@ -35,6 +35,7 @@ mod own_files;
 mod private_folders;
 mod process_tree;
 mod program_variables;
+mod project_copy;
 mod removal;
 mod stack_files;
 mod supervisor_config;
@@ -56,7 +57,7 @@ pub use linux::*;
 pub use marked_links::{
     link_entries, link_entries_of_copy, link_to_original, original_of_link, original_of_target, target_in_copy,
 };
-pub use mirror::Mirror;
+pub use mirror::{Mirror, ProjectCopies};
 pub use name_server::{GAI_CONF, NSSWITCH_CONF, RESOLV_CONF, answer_packet, refuse_packet};
 pub use node_namespaces::{DeviceConfig, ImageMounts, NodeNamespaces, REFUSED, RelayRoute};
 pub use node_user::{HOME_FOLDER, NodeUser};

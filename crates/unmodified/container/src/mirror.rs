@@ -1,9 +1,9 @@
 //! A directory that looks like one of the host's, for a program that neither a supervisor nor an overlay gives its own.
 //!
 //! Its entries are symbolic links to the originals. So new files and removals stay in the mirror. In the working
-//! directory, small files are copies, which the program can change too.
+//! directory, [some entries](ProjectCopies) are copies, which the program can change too.
 //!
-//! Deliberately missing: changes behind the links, such as in a subdirectory. They fail if the host can refuse them.
+//! Deliberately missing: changes behind the links. They fail if the host can refuse them.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Metadata};
@@ -14,7 +14,9 @@ use std::path::Path;
 use splitbrain_os::fixed_modes;
 use splitbrain_os::tree_copy::{can_be_copied, copy_tree, unchanged};
 
+use crate::config::RawPath;
 use crate::own_files::TreeKind;
+use crate::project_copy::copy_project;
 
 /// Each node of each run gets the copies, so larger files are linked.
 const MAX_COPIED_BYTES: u64 = 1 << 20;
@@ -29,19 +31,35 @@ pub struct Mirror<'a> {
     pub inner: &'a [&'a Path],
     /// The relative path of the working directory, if that is among the mirrored directories.
     pub project: Option<&'a Path>,
+    /// What is copied there.
+    pub copies: ProjectCopies<'a>,
+}
+
+/// Which entries of the working directory are copies.
+#[derive(Clone, Copy)]
+pub enum ProjectCopies<'a> {
+    /// The small files at its top. This is enough if the host refuses changes behind links.
+    SmallFiles,
+    /// The whole tree, except for these absolute paths.
+    AllExcept(&'a [RawPath]),
 }
 
 impl Mirror<'_> {
     /// Creates the mirror, unless an earlier start has done so.
     ///
     /// # Errors
-    /// A file cannot be created.
+    /// A file cannot be created, or the project is too large to be copied.
     pub fn create(&self, directory: &Path) -> io::Result<()> {
         if directory.exists() { Ok(()) } else { self.fill(directory, Path::new("")) }
     }
 
     fn fill(&self, root: &Path, relative: &Path) -> io::Result<()> {
         fixed_modes::create_dir_all(&root.join(relative))?;
+        if self.project == Some(relative)
+            && let ProjectCopies::AllExcept(shared) = self.copies
+        {
+            return copy_project(&self.original.join(relative), &root.join(relative), shared);
+        }
         let kind = if relative.as_os_str().is_empty() { self.kind } else { TreeKind::User };
         // What this user may not list stays hidden from the node.
         let listing = fs::read_dir(self.original.join(relative)).into_iter().flatten().flatten();

@@ -17,7 +17,7 @@ use splitbrain_os::fixed_modes;
 use splitbrain_sys::make_mounts_read_only;
 
 use crate::linux::mounts::{attach, copy_mount, fd_path, mount_storage};
-use crate::mirror::Mirror;
+use crate::mirror::{Mirror, ProjectCopies};
 use crate::own_files::{OwnFiles, OwnTree, TreeKind};
 
 /// The mirror of a tree without an overlay, within the storage of that tree.
@@ -97,7 +97,8 @@ fn view_of(files: &OwnFiles, tree: &OwnTree) -> io::Result<OwnedFd> {
     let points = files.roots().chain([&files.nodes]).filter(|point| **point != tree.path);
     let inner: Vec<_> = points.filter_map(|point| point.strip_prefix(&tree.path).ok()?.parent()).collect();
     let project = (tree.path == files.project).then_some(Path::new(""));
-    Mirror { original: &host, kind: tree.kind, inner: &inner, project }.create(&mirror)?;
+    Mirror { original: &host, kind: tree.kind, inner: &inner, project, copies: ProjectCopies::SmallFiles }
+        .create(&mirror)?;
     for point in files.roots().chain([&files.nodes]) {
         let entry = mirror.join(point.strip_prefix(&tree.path).unwrap_or(Path::new("")));
         if entry.is_symlink() && entry.is_dir() {

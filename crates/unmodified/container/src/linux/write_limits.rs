@@ -1,6 +1,7 @@
 //! Keeps a program that has neither a supervisor nor namespaces from changing the host's files, with Landlock.
 //!
-//! Deliberately missing: any protection on a kernel without it. `attribute_limits.rs` has what Landlock cannot deny.
+//! On a kernel without it, this does nothing, and the program gets a copy of the project. `attribute_limits.rs` has what
+//! Landlock cannot deny.
 
 use std::io;
 
