@@ -1,5 +1,7 @@
 //! Tests the own files of programs without the supervisor.
 
+use std::os::unix::fs::symlink;
+
 use test_needs::needs;
 
 use super::{HOSTS, master, state_of};
@@ -61,13 +63,22 @@ fn run_unprotected(host: &str, project: &Project, shared: &str, lines: &str) -> 
 #[test]
 fn without_landlock_it_has_a_copy_of_the_project() {
     for host in ["docker,no-landlock", "posix,no-landlock"] {
-        let project = project();
-        project.shell("mkdir sub/deep; head -c 2000000 /dev/zero > sub/deep/large; ln -s \"$(pwd -P)/sub\" link");
+        let (project, elsewhere) = (project(), Project::new());
+        let alias = elsewhere.path().join("alias");
+        symlink(project.path(), &alias).unwrap();
+        symlink(alias.join("sub"), project.path().join("link")).unwrap();
+        project.shell("mkdir sub/deep node_modules; truncate -s 2M sub/deep/large; ln -s ../sub node_modules/own");
+        project.shell(r#"echo 'mkdir "$(dirname "$(readlink -f "$0")")/beside"' > sub/program; chmod +x sub/program"#);
         let describe = || project.shell("find sub -printf '%p %m %s %T@\\n'; cat sub/kept");
         let before = describe();
-        let lines = "mkdir sub/deep/new; test -s sub/deep/large; : > sub/deep/large; grep -q old sub/kept; \
-                     echo new > link/kept; grep -q new sub/kept; chmod 700 sub; rm -r sub/deep";
-        let output = run_unprotected(host, &project, "shared", lines);
+        let lines = [
+            "mkdir sub/deep/new; test -s sub/deep/large; : > sub/deep/large",
+            "grep -q old sub/kept; echo new > link/kept; grep -q new sub/kept",
+            "mkdir node_modules/own/new; test -d sub/new",
+            "sub/program; test -d sub/beside",
+            "chmod 700 sub; rm -r sub/deep",
+        ];
+        let output = run_unprotected(host, &project, "shared", &lines.join("; "));
         assert!(output.starts_with("exit code: 0\n"), "{host}: {output}");
         assert_eq!(describe(), before, "{host}");
         assert_eq!(project.read("shared/names"), "s1\ns2\n", "{host}");
@@ -78,16 +89,14 @@ fn without_landlock_it_has_a_copy_of_the_project() {
 #[test]
 fn a_project_that_is_too_large_to_copy_is_refused_until_its_bulk_is_shared() {
     let project = project();
-    project.shell(
-        "mkdir target env; touch env/pyvenv.cfg; truncate -s 1G target/large env/large sub/program; chmod +x sub/program",
-    );
-    let run =
-        |shared| run_unprotected("docker,no-landlock", &project, shared, "test -s env/large; test -x sub/program");
+    project.shell("mkdir -p target env node_modules/@scope/name");
+    project.shell("truncate -s 1G target/large env/pyvenv.cfg node_modules/@scope/name/package.json");
+    let run = |shared| run_unprotected("docker,no-landlock", &project, shared, "test -s target/large");
     let output = run("shared");
     assert!(output.starts_with("exit code: 0\n"), "{output}");
     project.shell("mkdir sub/inputs; truncate -s 1G sub/inputs/large");
     let output = run("shared");
-    assert!(output.starts_with("exit code: 4\n") && output.contains("add `share=PATH`"), "{output}");
+    assert!(output.starts_with("exit code: 4\n") && output.contains("at `sub/inputs/large`"), "{output}");
     let output = run("shared sub/inputs");
     assert!(output.starts_with("exit code: 0\n"), "{output}");
 }

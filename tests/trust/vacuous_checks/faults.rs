@@ -74,6 +74,7 @@ fn programs_with_the_node_protocol_take_every_fault_in_both_kinds_of_time() {
     assert_takes_every_fault(&format!("run \"{}\"\n", quoted(env!("CARGO_BIN_EXE_server"))), ["virtual", "wall"]);
 }
 
+/// A sample has only the first of `times`.
 fn assert_takes_every_fault(program: &str, times: [&str; 2]) {
     let faults = "put c1 a 1\ndisk s1 slow 1ms\ndisk s1 lie\ndisk s1 torn\nclock s1 jump +1s\nclock s1 rate 2\nput c1 b 1\n\
                   crash s1\ndisk s1 heal\ndisk s1 flip 0\ndisk s1 wipe\nrestart s1\njoinClient c1 s1\n\

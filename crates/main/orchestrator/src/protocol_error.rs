@@ -194,6 +194,14 @@ pub enum ProtocolError {
     /// This host does not let the supervisor run the program. That is no fault of the program.
     #[error("cannot run in virtual time on this host: {0}")]
     NoSupervisor(String),
+    /// This host has not let the program start. That is no fault of the program.
+    #[error("could not {attempt}: {cause}")]
+    HostRefused {
+        /// The attempted action, as in a `SystemError`.
+        attempt: String,
+        /// Why it has failed.
+        cause: String,
+    },
     /// The program runs in real time, and does not read its standard input.
     #[error("is not reading its standard input: {waiting} bytes are pending")]
     ReadsNothing {

@@ -26,7 +26,7 @@ use splitbrain_core::base::log_target::PROCESSES;
 use splitbrain_core::base::{NodeKind, SystemError};
 use splitbrain_core::wire::envelope::{GiveUp, StepHeader};
 use splitbrain_core::wire::supervisor::NOT_STARTED;
-use splitbrain_orchestrator::{Host, LineCapture, LineProblem, ProtocolError, Quoted, Runtime};
+use splitbrain_orchestrator::{Host, LineCapture, LineProblem, ProtocolError, Runtime};
 use splitbrain_os::features::HostFeature;
 use splitbrain_protocols::node::{StepInput, StepOutput};
 
@@ -143,11 +143,8 @@ impl Host for FirstStart {
     }
 
     fn step(&mut self, header: StepHeader, input: StepInput<'_>, output: &mut StepOutput) -> Result<(), ProtocolError> {
-        let cannot_start = |error: SystemError, line: &[u8]| ProtocolError::Died {
-            how: error.to_string(),
-            crash_signal: None,
-            line: Quoted::new(line),
-        };
+        let cannot_start =
+            |SystemError { attempt, source }| ProtocolError::HostRefused { attempt, cause: source.to_string() };
         let mut reported: Option<FailedStart> = None;
         let mut candidates = VecDeque::from(candidate_runtimes(&self.launcher));
         let has_maelstrom_name = self.launcher.name.kind == NodeKind::Node;
@@ -155,12 +152,12 @@ impl Host for FirstStart {
             if runtime == Runtime::RealTime {
                 self.launcher.note_unsupervised(runtime);
                 self.launcher.remember_runtime(runtime);
-                let host = self.launcher.start_in_real_time().map_err(|error| cannot_start(error, &output.line))?;
+                let host = self.launcher.start_in_real_time().map_err(cannot_start)?;
                 return self.successor.insert(Box::new(host)).step(header, input, output);
             }
             let pipes = match self.prepared.take() {
                 Some(pipes) => pipes,
-                None => self.launcher.start(runtime).map_err(|error| cannot_start(error, &output.line))?,
+                None => self.launcher.start(runtime).map_err(cannot_start)?,
             };
             let mut host = ProcessHost::new(&self.launcher, pipes, runtime, self.lines);
             let result = host.step(header, input, output).and_then(|()| self.launcher.check_options(runtime));

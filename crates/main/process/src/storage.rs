@@ -12,6 +12,7 @@ use std::time::SystemTime;
 
 use rustix::process::geteuid;
 use splitbrain_container::{EmulatedMounts, Mirror, NodeNamespaces, OwnFiles, ProjectCopies, TreeKind};
+use splitbrain_core::run_directory::remove_tree;
 use splitbrain_files::TreeState;
 use splitbrain_os::fixed_modes;
 use splitbrain_os::temporary::TemporaryDirectory;
@@ -115,8 +116,13 @@ impl NodeStorage {
             return Ok(directory);
         }
         // The ancestors are mirrored too, so that paths with `..` work.
-        Mirror { original: Path::new("/"), kind: TreeKind::User, inner: &[], project: Some(project), copies }
-            .create(&root)?;
+        let mirror =
+            Mirror { original: Path::new("/"), kind: TreeKind::User, inner: &[], project: Some(project), copies };
+        if let Err(error) = mirror.create(&root) {
+            // The next start must not take a part for the whole.
+            remove_tree(&root)?;
+            return Err(error);
+        }
         for shared in files.shared.iter().filter(|shared| shared.parent() == Some(&files.project)) {
             let entry = directory.join(shared.file_name().unwrap_or_default());
             fs::remove_file(&entry)?;

@@ -53,7 +53,7 @@ pub enum HostFeature {
     NetworkDevices,
     /// The sandbox of `master grade` can have its namespaces.
     Sandbox,
-    /// Landlock can stand in for them, and refuse writes to the host's files.
+    /// Landlock can replace the namespaces of that sandbox, and refuse writes to the host's files.
     Landlock,
     /// Files in the temporary directory can be executed.
     ExecutableTmp,

@@ -40,7 +40,7 @@ pub struct Mirror<'a> {
 pub enum ProjectCopies<'a> {
     /// The small files at its top. This is enough if the host refuses changes behind links.
     SmallFiles,
-    /// The whole tree, except for these absolute paths.
+    /// Everything except the directories of tools and these absolute paths, which are links.
     AllExcept(&'a [RawPath]),
 }
 

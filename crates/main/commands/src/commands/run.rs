@@ -385,8 +385,9 @@ impl Command for RunProgram {
                       and with `user`, they run as the user NAME, whoever runs `master`. With `folder={copy}`, the \
                       default for `network=localhost`, each node works in a copy of your working directory, which is its `{data}`.\n\n\
                       What a node writes in your working directory, your home directory or /tmp stays on that node, and \
-                      other writes to your files fail. `share` names the files and directories to which nodes have real \
-                      access; see `master help manual disks`.\n\n\
+                      other writes to your files fail. On some hosts, such as macOS, only the working directory is \
+                      protected. `share` names the files and directories to which nodes have real access; see `master \
+                      help manual disks`.\n\n\
                       With `image`, the servers run in a container image: the output of `docker save`, an OCI layout \
                       or a directory. It implies `network=ip`. COMMAND replaces the image's command, unless it is \
                       `\"\"`. `entrypoint`, `env`, `folder` and `user` override the image's settings. In `volumes`, \

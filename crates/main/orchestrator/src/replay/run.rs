@@ -280,7 +280,12 @@ impl ReplayedNode {
         let is_first = !self.has_run;
         self.has_run = true;
         result.map_err(|error| match error {
-            ProtocolError::Died { .. } | ProtocolError::NoVirtualTime | ProtocolError::NoSupervisor(_) if is_first => {
+            ProtocolError::Died { .. }
+            | ProtocolError::NoVirtualTime
+            | ProtocolError::NoSupervisor(_)
+            | ProtocolError::HostRefused { .. }
+                if is_first =>
+            {
                 ReplayStop::NotStarted { node: name, error: Box::new(error) }
             }
             _ => differs(b"", error.to_string().as_bytes()),

@@ -379,6 +379,9 @@ impl SimulatedCluster {
             Some(interrupted) => return interrupted,
             None => {}
         }
+        if let ProtocolError::HostRefused { attempt, cause } = error {
+            return SystemError { attempt, source: std::io::Error::other(cause) }.into();
+        }
         if let ProtocolError::NoSupervisor(why) = error {
             let attempt = self.services.render(format_args!("run {name} in virtual time"));
             return SystemError { attempt, source: std::io::Error::other(why) }.into();

@@ -1,6 +1,6 @@
 //! Keeps a program that has neither a supervisor nor namespaces from changing the host's files, with Landlock.
 //!
-//! On a kernel without it, this does nothing, and the program gets a copy of the project. `attribute_limits.rs` has what
+//! Deliberately missing: protection on a kernel without it; see `project_copy.rs`. `attribute_limits.rs` has what
 //! Landlock cannot deny.
 
 use std::io;
